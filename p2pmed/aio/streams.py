@@ -59,10 +59,10 @@ class Stream[T](AsyncGenerator[T]):
 
 
 def resumable[T](generator: AsyncGenerator[T], *, keeps_turn: bool = False) -> Stream[T]:
-    """Make a stream of ``generator``, which the reader's cancellation then never reaches.
+    """Wrap ``generator`` in a stream, so that cancelling a read does not cancel the generator.
 
-    A step that was begun goes on in a task, and its item or error waits for the next ``anext``.
-    An operation that waits for an item lets other operations run, unless ``keeps_turn``.
+    A read that has begun goes on in a task, and its item or error waits for the next ``anext``.
+    While an operation waits for an item, it releases the write lock, unless ``keeps_turn``.
     """
     return _GeneratorStream(generator, keeps_turn=keeps_turn)
 
@@ -73,7 +73,7 @@ class _GeneratorStream[T](Stream[T]):
         self._keeps_turn = keeps_turn
         self._step: asyncio.Task[T] | None = None
         self._context: Context | None = None
-        """One for all steps, since a generator may set a variable in one and reset it later."""
+        """Shared by all steps: a generator may set a variable in one and reset it in another."""
 
     async def _wait_for_item(self) -> T:
         step = self._step or self._begin_step()
@@ -110,7 +110,10 @@ class _GeneratorStream[T](Stream[T]):
 
 
 async def _next_item[T](generator: AsyncGenerator[T]) -> T:
-    """No method, so that a waiting step does not keep a stream alive that nobody reads."""
+    """Await the generator's next item.
+
+    This is not a method, so that a waiting task holds no reference to an abandoned stream.
+    """
     return await anext(generator)
 
 

@@ -23,9 +23,9 @@ from p2pmed.bench.peer import free_ports
 SUBSCRIBERS: Final = 3
 MESSAGE_BYTES: Final = 500
 LOADS: Final = {"single": 1, "burst": 1_000}
-"""By figure: the messages that are published before all subscribers must have them."""
+"""For each figure, how many messages are published before waiting for the subscribers."""
 SETTLE_S: Final = 2.0
-"""For connecting and subscribing, which is not measured."""
+"""Seconds allowed for connecting and subscribing, which are not measured."""
 ARRIVAL_S: Final = 30.0
 
 Exchange = Callable[[list[bytes]], Awaitable[None]]

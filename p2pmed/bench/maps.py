@@ -34,7 +34,7 @@ def _value() -> dict[str, str]:
 
 
 async def _keys_a_second(folder: Path, count: int, *, together: bool) -> float:
-    """A follower writes without its validator, which then gets the keys and orders them."""
+    """Measure how many keys a second reach a validator from a follower that wrote them offline."""
     invitation = p2pmed.invite(folder / "first")
     async with p2pmed.join(folder / "first", invitation, config=_CONFIG) as receiver:
         near = [f"127.0.0.1:{receiver.port}"]
@@ -57,7 +57,10 @@ async def _keys_a_second(folder: Path, count: int, *, together: bool) -> float:
 
 
 async def _sizes(folder: Path, rounds: int, keys: int) -> tuple[int, int]:
-    """The bytes that ``rounds`` writes of each key leave after their expiry: the map's, and all."""
+    """Measure the bytes that remain after ``rounds`` writes of each key have expired.
+
+    Returns the growth of the map's rows, and the growth of the whole database.
+    """
     async with p2pmed.join(folder, p2pmed.invite(folder), config=_CONFIG) as node:
         await (await node.map("warm-up").set("key", 1)).final()
         before = _stored_bytes(node)
@@ -76,13 +79,19 @@ async def _sizes(folder: Path, rounds: int, keys: int) -> tuple[int, int]:
 
 
 def _stored_bytes(node: p2pmed.Node) -> tuple[int, int]:
-    """The keys and values of the maps' rows, and of all rows of the database."""
+    """Return the size in bytes of the maps' rows, and of all rows of the database."""
     rows = (row for space in Space for row in rows_under(node.desk.disk, space, b""))
     of_maps = (row for prefix in MAP_PREFIXES for row in node.final_state().scan(prefix))
     return sum(map(len, chain(*of_maps))), sum(map(len, chain(*rows)))
 
 
 async def _ours(folder: Path, count: int) -> dict[str, float]:
+    """Measure p2pmed's shared map, and return four figures.
+
+    ``growth`` is a map's size after many writes of each key, divided by its size after one.
+    ``left`` is the bytes that each expired write leaves outside the map. ``together`` and
+    ``singly`` are keys synced a second, for keys written concurrently and one at a time.
+    """
     rounds = count // 10
     once, _ = await _sizes(folder / "once", 1, SIZE_KEYS)
     often, _ = await _sizes(folder / "often", rounds, SIZE_KEYS)

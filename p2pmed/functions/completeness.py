@@ -42,7 +42,7 @@ def is_about_many(hint: object) -> bool:
 
 
 def reasons_from(*, more: int = 0, closed: int = 0, unread: int = 0) -> tuple[Incomplete, ...]:
-    """Turn counts of what was left off, could not be decrypted or is unread into reasons."""
+    """Return the reasons for incompleteness, from counts of omitted, locked and unread results."""
     counts = {Incomplete.MORE: more, Incomplete.NO_ACCESS: closed, Incomplete.LOADING: unread}
     return tuple(reason for reason, count in counts.items() if count)
 
@@ -50,7 +50,10 @@ def reasons_from(*, more: int = 0, closed: int = 0, unread: int = 0) -> tuple[In
 def with_completeness[T](
     answer: T, notes: Mapping[str, Any], reasons: Iterable[Incomplete] = ()
 ) -> T:
-    """Tell a ``PatientsAnswer`` what its call's notes and ``reasons`` say; others are unchanged."""
+    """Add ``reasons``, and those that the call's notes imply, to a ``PatientsAnswer``.
+
+    Any other answer is returned unchanged.
+    """
     if not isinstance(answer, PatientsAnswer):
         return answer
     found = {*reasons}

@@ -23,14 +23,17 @@ _LAYOUT: Final = Struct(f"32s{NETWORK_BYTES}s{PLACE_BYTES}s{SECRET_BYTES}s{CHECK
 
 
 class AdmissionText(Redacted, kw_only=True):
-    """What an admission's text says."""
+    """The fields that are encoded in the text of a one-time admission."""
 
     issuer: bytes
     """The key of the laptop that made it."""
     network: bytes
     """The first bytes of its network's id."""
     place: bytes
-    """``place_digest`` of its clinic. Until a newcomer has caught up, it may see an earlier one."""
+    """The ``place_digest`` of the issuer's clinic.
+
+    Until a newcomer has caught up, it may see an earlier place for that clinic.
+    """
     secret: bytes
 
     @property
@@ -47,7 +50,7 @@ class AdmissionText(Redacted, kw_only=True):
 
 
 def place_digest(place: str) -> bytes:
-    """Shorten a place for an admission's text."""
+    """Return the short hash that stands for a place in an admission's text."""
     return labelled_digest("name", place.encode())[:PLACE_BYTES]
 
 

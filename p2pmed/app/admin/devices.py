@@ -197,7 +197,7 @@ class Devices:
         )
 
     def _may_take(self, device: bytes, who: Member, place: str) -> bool:
-        """Whether a device is at a place, or was invited to the same village under another name."""
+        """Whether a device may succeed one at ``place``: it is there, or invited to its village."""
         desk, village = self._node.desk, who.place.rpartition("/")[0]
         is_neighbour = desk.is_invited(device) and place_covers(village, place)
         return who.place == place or (is_neighbour and desk.knows(JOIN, 1))
@@ -205,9 +205,12 @@ class Devices:
     def _decision(
         self, held: Holdings, keep: tuple[bytes, ...], successor: bytes | None, *, is_due: bool
     ) -> list[Draft]:
-        """Draft which of the devices that a lost one admitted stay; its successor always does."""
+        """Draft the transaction that says which devices stay, of those that a lost one admitted.
+
+        Its successor always stays. The list is empty if there is nothing to decide.
+        """
         lost = held.holder.device
-        # Naming those that leave holds also if the ledger orders this before their admissions.
+        # Name those that leave too: the ledger may order this before their admissions.
         if not (keep or (is_due and held.admitted and lost != self._node.key)):
             return []
         heirs = (each.device for each in held.admitted if each.device == successor)

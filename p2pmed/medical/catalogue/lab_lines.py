@@ -16,9 +16,9 @@ _VALUE: Final = re.compile(
     r"(?<![\d.,/-])(?<!\d:)(?:(?<![A-Za-z])|(?=\d+[.,]\d))(?P<bound>[<>]=? ?)?(?P<whole>\d+)"
     r"(?P<decimals>[.,]\d+)? ?(?:(?P<unit>[^\s/]*[^\s\d/]/|×10)|(?P<percent>%)|(?P<end>$))?"
 )
-"""A number that stands apart, and what follows it. Those in B12 and 19-9 do not."""
+"""Matches a separate number and what follows it, but not the digits in B12 or 19-9."""
 _NUMBERED: Final = re.compile(r"(?i)(?:^|\W)(?:ca|covid|hpv|il|ki|b|chem|factor|type|day|week)$")
-"""The last word of a name that goes on with a whole number, as CA 125 does; model-made."""
+"""Matches the end of a test name that a number continues, as in CA 125; model-made."""
 
 
 def read_lab_line(catalogue: ConceptCatalogue, line: str) -> LabResult:
@@ -29,10 +29,10 @@ def read_lab_line(catalogue: ConceptCatalogue, line: str) -> LabResult:
 
 
 def value_in_name(catalogue: ConceptCatalogue, test: LabResult) -> tuple[str, str, bool]:
-    """Return the name and the value in a pending test's words, and whether it surely is a value.
+    """Split a pending test's text into a name and a value, and say whether the value is certain.
 
-    It is with a concentration's unit or a bound, and after the name of a measured test.
-    The name keeps the row that was picked for the whole words.
+    It is certain if it has a concentration's unit or a bound such as ``<``, or if it follows the
+    name of a test that has units. The name keeps the catalogue row that was picked for the text.
     """
     if test.said or lab_result_of(catalogue, test.words).row:
         return "", "", False
@@ -58,6 +58,6 @@ def _is_measured(catalogue: ConceptCatalogue, name: str) -> bool:
 
 
 def _goes_on_with_name(name: str, number: re.Match[str]) -> bool:
-    """One digit counts a sample or a type, as in Sputum 2."""
+    """Whether a number is part of the test's name, as in Sputum 2 or CA 125."""
     is_whole = not (number["decimals"] or number["percent"])
     return is_whole and (len(number["whole"]) == 1 or _NUMBERED.search(name) is not None)

@@ -14,11 +14,14 @@ from p2pmed.medical.fhir.json import json_objects
 
 RESOURCE_TYPE: Final = "QuestionnaireResponse"
 TYPE_PREFIX: Final = "urn:p2pmed:record-type:"
-"""``questionnaire`` is this, followed by the type's name."""
+"""A record's ``questionnaire`` is this prefix, followed by the name of its type."""
 TITLE_URL: Final = "http://hl7.org/fhir/StructureDefinition/display"
 """The extension of ``questionnaire`` that holds the title of a form or of a record type."""
 CATEGORY_URL: Final = "urn:p2pmed:category"
-"""An ordinary category other than ``general``. A restricted one is a security label instead."""
+"""The extension for an ordinary category other than ``general``.
+
+A restricted category is stored as a security label instead.
+"""
 WRITTEN_URL: Final = "urn:p2pmed:written"
 """When the first version was written. It orders records of the same time, also after an import."""
 SEVERAL_URL: Final = "urn:p2pmed:several"
@@ -33,7 +36,10 @@ ORDINARY_CATEGORIES: Final = (
     Category.IMMUNIZATION,
     Category.INSURANCE,
 )
-"""Not ``demographics`` or ``consent``, whose keys go to people who may read no clinical entry."""
+"""The unrestricted categories that a record type may have.
+
+The keys of ``demographics`` and ``consent`` go to people who may read no clinical entry.
+"""
 
 
 def record_type_name(members: Mapping[str, Any]) -> str:

@@ -27,7 +27,7 @@ class HiddenPart(StrEnum):
     CONFIDENTIAL = "confidential"
     """The restricted categories, whether or not the patient has an entry in them."""
     NOT_SHARED = "not_shared"
-    """All but what was granted, or sent with a referral."""
+    """Everything except what was granted, or sent with a referral."""
     ENDED = "ended"
     """What was written after the patient ended the access, or the laptop left its clinic."""
 

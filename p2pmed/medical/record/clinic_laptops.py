@@ -1,6 +1,6 @@
 """Tell two clinics at one place apart, from the ledger's state alone.
 
-``access/clinic.py`` answers for pages and services, and asks here; rules ask here directly.
+Rules call this module directly; pages and services call it through ``access/clinic.py``.
 Only a village clinic's laptops need an admission to act for each other. The devices of a pharmacy,
 hospital, county or insurer belong together by their place.
 Implements ``spec/facilities.md``, section 10.
@@ -29,10 +29,11 @@ def is_clinic_laptop(who: Member | None) -> bool:
 
 
 def are_kept_apart(view: Readable, device: bytes, other: bytes) -> bool:
-    """Whether two laptops have one place, and no admission, key or succession has ever joined them.
+    """Whether two laptops at the same place count as separate clinics.
 
-    Laptops that shared the place before edition 14 are not apart until one is refused. Nor is a
-    laptop apart from an earlier clinic whose laptops are all revoked: it replaces them.
+    They do if no admission, shared key or succession has ever joined them. Laptops that shared the
+    place before edition 14 are not separate until one is refused. Nor is a laptop separate from an
+    earlier clinic whose laptops are all revoked: it replaces them.
     """
     if device == other:
         return False

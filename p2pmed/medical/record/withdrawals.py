@@ -1,7 +1,8 @@
-"""Find the other facilities whose access a patient has ended, so that no referral undoes that.
+"""Find the facilities whose access a patient has withdrawn, so that no referral restores it.
 
-A referral that is sent all the same names the ended access among its references. Her audit reads
-from that whether it went on her word or in an emergency. Implements ``spec/care.md``, section 3d.
+A referral that is sent anyway lists the ended access among its references. Her audit trail uses
+that to show whether it was sent with her consent or in an emergency. Implements ``spec/care.md``,
+section 3d.
 """
 
 from __future__ import annotations
@@ -43,13 +44,13 @@ class _Access(Redacted, kw_only=True):
     place: str
     hlc: int
     is_her_word: bool
-    """False for what an emergency gave."""
+    """Whether the patient agreed to it; false for access that was given in an emergency."""
     is_in_force: bool
     """Whether it is a grant that still opens her record."""
 
 
 def standing_withdrawals(desk: Desk, patient: bytes) -> dict[str, Withdrawal]:
-    """By place, the last withdrawal that no later grant or ordinary referral has lifted."""
+    """Return each facility's last withdrawal that no grant or ordinary referral has lifted."""
     person = linked_pseudonyms(desk.state(), patient)
     found = [each for name in person for each in _withdrawals(desk, name)]
     if not found:
@@ -72,7 +73,11 @@ def follows_withdrawal(desk: Desk, referral: Entry) -> bool:
 
 
 def _is_lifted(withdrawal: Withdrawal, accesses: list[_Access]) -> bool:
-    """A grant that she has left in force counts too: she has only narrowed that access."""
+    """Whether the patient has given the facility access again since this withdrawal.
+
+    An older grant that she left in force counts too, unless she declined at that facility: she has
+    then only narrowed its access.
+    """
     hers = (each for each in accesses if each.place == withdrawal.place and each.is_her_word)
     return any(
         each.hlc > withdrawal.hlc or (each.is_in_force and not withdrawal.is_decline)

@@ -1,9 +1,12 @@
-"""``<machine>.calls.brought``: a device that rewinds brings rows whose calls were deleted.
+"""``<machine>.calls.brought``: carry a state machine's rows into a recovered ledger.
 
-Those calls cannot run again, so the device sends each row that its side changed. A row that only
-its side changed is written. One that both sides changed gets the newer write, and is reported:
-nothing tells any more whether it was a counter. The side's remaining calls are part of these rows,
-so they do not run again. ``spec/machines.md``, section 14.
+After a split, a device *rewinds*: it gives up its side's blocks, and their calls run again in the
+other side's ledger. Deleted calls cannot run again, so the device sends (*brings*) each row that
+its side changed.
+
+A row that only its side changed is written. One that both sides changed gets the newer write, and
+is reported, because it may have been a counter. The effects of the side's remaining calls are in
+these rows, so those calls do not run again. ``spec/machines.md``, section 14.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ from p2pmed.wire.hashing import labelled_digest
 
 SINCE: Final = 14
 ITEMS_MAX: Final = 512
-"""In each list of one transaction."""
+"""The most items in each list of one transaction."""
 _DIGIT: Final = re.compile(rb"[0-9]")
 _COVERED: Final = b"V/"
 _COMPLETE: Final = b"W/"
@@ -42,23 +45,26 @@ class BroughtRows(Wire):
 
     ledger: Bytes32
     height: NonNegativeInt
-    """Of that ledger, after which it held these rows."""
+    """The block height of that ledger at which it held these rows."""
     logs: Annotated[tuple[tuple[_Log, NonNegativeInt], ...], _Some]
-    """Each log with the first entry that the ledger had not ordered."""
+    """Each author log, with the number of its first entry that the ledger had not ordered."""
     keys: Annotated[tuple[tuple[_Key, bytes], ...], _Some]
     """The keys of ``once`` with their remembered outcomes."""
     rows: Annotated[tuple[tuple[_Key, bytes, OptionalId], ...], _Some]
-    """A key, its last write, and the ``row_digest`` of the only row that it replaces unreported."""
+    """Each row's key, its last write, and the ``row_digest`` of the row that it may replace.
+
+    Replacing any other row is reported as a conflict.
+    """
     is_last: bool
 
 
 def row_digest(stored: bytes) -> bytes:
-    """Name a row with its time. All deleted and absent rows have one name."""
+    """Hash a row together with its time. All deleted and absent rows have the same hash."""
     return labelled_digest("brought row", stored if unstamped(stored) else b"")
 
 
 def is_covered(state: Readable, prefix: bytes, entry: Entry) -> bool:
-    """Whether rows were brought that hold the effect of this group of calls already."""
+    """Whether the effect of this group of calls is already in rows that were brought."""
     end = state.get(prefix + _COVERED + entry.log_key.to_bytes())
     return end is not None and entry.seq < int.from_bytes(end)
 
@@ -69,7 +75,10 @@ def complete_height(state: Readable, prefix: bytes, ledger: bytes) -> int:
 
 
 def takes_brought_state(act: Act[Any], view: View) -> bool:
-    """Brought rows bypass all commands, so only a recovered ledger that is no county takes them."""
+    """Whether this ledger accepts brought rows: it must be recovered, and not a county's.
+
+    The limit exists because such rows bypass all of the machine's commands.
+    """
     epoch = epoch_of(view)
     if epoch is None or not act.context.is_recovered or act.context.imported:
         return False
@@ -108,7 +117,7 @@ def apply(prefix: bytes, act: Act[BroughtRows], view: View) -> None:
             view.put(prefix + b"k/" + key, remembered)
     for position, (key, theirs, _) in enumerate(body.rows):
         if shadow is not None and latest_row_or_marker(view, shadow, key) == theirs:
-            continue  # another device of that side was first
+            continue  # another device of that side has brought it already
         _merge_row(act, view, prefix, history, position)
         if shadow is not None:
             _write_row(view, shadow, key, theirs)

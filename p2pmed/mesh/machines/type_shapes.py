@@ -1,9 +1,10 @@
-"""Go on in a ledger that has an application's type with other fields than this program's class.
+"""Keep a node working when an application's transaction class differs from the ledger's.
 
-That happens when a release changes a body and forgets the edition. A *shape* describes a type as
-the ledger has it; with p2pmed's own types, the shapes give the hash of the ledger's rules again.
-The changed type then gets a stand-in, which runs the new code on old bodies where it can.
-Implements ``spec/machines.md``, section 9.
+That happens when a release changes the class's fields without declaring a new edition. A *shape*
+describes a transaction type as the ledger has it. Together with p2pmed's own types, the shapes
+reproduce the hash of the ledger's rules. The changed type is replaced by a *stand-in*, which has
+the old fields, and runs the new code on them where it can. Implements ``spec/machines.md``, section
+9.
 """
 
 from __future__ import annotations
@@ -29,13 +30,13 @@ TYPES_MAX: Final = 256
 FIELDS_MAX: Final = 256
 GUESSES_MAX: Final = 32
 GUESSED_EDITIONS: Final = 12, 13
-"""Those of the releases that this one talks to, and that stored no shapes."""
+"""The editions of older releases that this one can talk to, which stored no shapes."""
 
 _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=256)]
 
 
 class TypeShape(Wire):
-    """An application's type: all that the rules' hash has of it, and the types of its fields."""
+    """Describes an application's transaction type: its hashed parts, and its fields' types."""
 
     name: _Name
     version: NonNegativeInt
@@ -49,7 +50,7 @@ class TypeShape(Wire):
 
     @property
     def hashed(self) -> TypeShape:
-        """The shape without what the rules' hash lacks."""
+        """A copy without the fields' types, which the hash of the rules does not cover."""
         return replace(self, body=b"")
 
 
@@ -65,7 +66,7 @@ class Misfit(NamedTuple):
 
 
 def shape_of(kind: Kind[Any]) -> TypeShape:
-    """The shape of an application's type; of a stand-in, the one that it stands for."""
+    """Return the shape of an application's type; for a stand-in, the ledger's shape."""
     return vars(kind.body).get("LEDGER_SHAPE") or TypeShape(
         name=kind.name,
         version=kind.version,
@@ -112,7 +113,7 @@ def find_misfit(shape: TypeShape, kind: Kind[Any]) -> Misfit | None:
 
 
 def find_unfit_value(shape: TypeShape, body: Wire) -> Misfit | None:
-    """The field of a body whose value only a wider type than the ledger's takes."""
+    """Find a field of ``body`` whose value does not fit the ledger's type for that field."""
     values = msgspec.json.decode(msgspec.json.encode(body, enc_hook=str))
     for part, value in zip(_body_type(shape).parts, values, strict=False):
         if not schema.fits(value, part.type):
@@ -135,7 +136,10 @@ def declaration_for(own: Registry, shape: TypeShape) -> Kind[Any] | None:
 
 
 def guessed_shapes(own: Registry) -> Iterator[Shapes]:
-    """This program's shapes without some last fields that have defaults: the usual change."""
+    """Guess an older ledger's shapes, by dropping trailing fields that have defaults.
+
+    Adding such a field is the usual way in which a class changes.
+    """
 
     def shorter(kind: Kind[Any]) -> list[TypeShape]:
         shape, described = shape_of(kind), schema.type_of(kind.body)
@@ -166,7 +170,11 @@ def _required_count(body: type[Wire]) -> int:
 
 
 def kinds_in_shape(own: Registry, shapes: Iterable[TypeShape]) -> list[Kind[Any]] | None:
-    """The application's types as the ledger has them; ``None`` if this program lacks one."""
+    """Build the application's transaction types to match the ledger's ``shapes``.
+
+    An unchanged type is this program's own, and a changed one gets a stand-in. Returns ``None`` if
+    this program has no declaration for one of the shapes.
+    """
     kinds = []
     for shape in shapes:
         kind = declaration_for(own, shape)
@@ -225,7 +233,10 @@ def _stand_in(kind: Kind[Any], shape: TypeShape) -> Kind[Any]:
 
 
 def _with_own_body(act: Act[Any], own: type[Wire]) -> Act[Any]:
-    """The same act with defaults for the new fields. Raises ``TypeError`` if that cannot be."""
+    """Convert an act's body to this program's class, with defaults for the new fields.
+
+    Raises ``TypeError`` if the body does not fit that class.
+    """
     types = {each.name: each.type for each in msgspec.structs.fields(own)}
     given = msgspec.structs.asdict(act.body)
     try:
@@ -236,6 +247,7 @@ def _with_own_body(act: Act[Any], own: type[Wire]) -> Act[Any]:
 
 
 def _apply_narrowly(apply: Callable[[Act[Any], View], None], act: Act[Any], view: View) -> None:
+    """Run ``apply`` so that the rows it writes have only the fields that the old class had."""
     apply(act, _NarrowView(view, {}, needs_example=False))
 
 
@@ -249,7 +261,7 @@ class _NarrowView:
     def __init__(self, view: View, bodies: dict[bytes, bytes], *, needs_example: bool) -> None:
         self._view, self._needs_example = view, needs_example
         self._bodies = bodies
-        """The stored body by the widened one, for a table whose row is the body."""
+        """Maps a body with the new fields to the original, for tables that store bodies as rows."""
 
     def get(self, key: bytes) -> bytes | None:
         return self._view.get(key)

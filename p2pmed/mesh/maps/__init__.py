@@ -1,1 +1,1 @@
-"""Shared maps: values that devices write apart, and that merge when the devices meet."""
+"""Shared maps: keys and values that devices change offline, and that merge when they sync."""

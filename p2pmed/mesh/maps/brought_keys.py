@@ -1,6 +1,8 @@
-"""``map.brought``: a device that rewinds brings the keys whose writes may have expired.
+"""``map.brought``: carry the keys of shared maps into a recovered ledger.
 
-A key's state merges with any other state of that key, so bringing one twice changes nothing.
+A device that gives up its blocks after a split (*rewinds*) may no longer have their writes, so it
+sends the state of each key instead. Any two states of a key merge, so sending one twice changes
+nothing.
 """
 
 from collections.abc import Iterator, Mapping
@@ -21,7 +23,7 @@ PIECE_BYTES: Final = 16 * 1024
 
 
 def pieces_of(state: Readable, given_up: Mapping[LogKey, range]) -> Iterator[BroughtKeys]:
-    """The keys that have a write from these stretches of the logs, a transaction's at a time."""
+    """Yield ``map.brought`` bodies for the keys that were written in the ``given_up`` entries."""
     first = _first_numbers(state, given_up)
     for table in rows.tables_in(state):
         progress = rows.table_progress(state, table)
@@ -41,7 +43,7 @@ def pieces_of(state: Readable, given_up: Mapping[LogKey, range]) -> Iterator[Bro
 
 
 def _first_numbers(state: Readable, given_up: Mapping[LogKey, range]) -> dict[bytes, int]:
-    """By writer, the number of its first write in these stretches."""
+    """Return each writer's first write number in the ``given_up`` entries."""
     return {
         rows.writer_of(owner, log): first_number(seqs.start)
         for _, owner in rows.owners_by_ledger(state)
@@ -57,7 +59,7 @@ def check_brought(act: Act[BroughtKeys], view: View) -> Rejection | None:
 
 
 def _is_sound(key: str, raw: bytes) -> bool:
-    """Whether reading the key, as it would be stored, cannot fail."""
+    """Whether a brought key is short enough, and its state can be decoded and read."""
     try:
         stored = _decoded(raw)
         stored.value()

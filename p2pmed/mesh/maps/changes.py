@@ -1,7 +1,8 @@
 """Find the keys of a shared map that changed since a cursor.
 
-A cursor says how far each author log's writes were told. The logs name the keys that followed; if
-those transactions have expired, the keys' own version vectors do. So a watch can always resume.
+A cursor holds a position in each author log, up to which the reader has been *told* of the writes.
+The transactions after that position name the changed keys. If they have expired, the map's rows are
+searched by their version vectors instead. So a watch can always resume.
 """
 
 from collections.abc import Iterator, Mapping
@@ -23,7 +24,7 @@ from p2pmed.wire.codec import NonNegativeInt
 
 CURSOR_BYTES_MAX: Final = 1024 * 1024
 LOG_READ_MAX: Final = 1_024
-"""Entries of one log that are read for their keys; beyond that the map's rows are searched."""
+"""The most entries of one log to read for their keys; beyond that the rows are searched."""
 _NOTHING: Final = Progress(0, 0)
 _Log = Annotated[bytes, msgspec.Meta(min_length=48, max_length=48)]
 _Rows = list[tuple[_Log, NonNegativeInt, NonNegativeInt, NonNegativeInt]]
@@ -33,9 +34,12 @@ class MapCursor(Value):
     """The position of one reader in the changes of one map."""
 
     told: Mapping[LogKey, Progress]
-    """The reader has all changes up to here."""
+    """For each author log, the position up to which the reader has all changes."""
     shown: Mapping[LogKey, int]
-    """The last seq whose writes it may have seen, which it must hear of if they stop counting."""
+    """For each author log, the last entry whose writes the reader may have seen.
+
+    If those writes stop counting, the reader must get their keys again.
+    """
 
     @classmethod
     def at(cls, progress: Mapping[LogKey, Progress]) -> Self:
@@ -65,7 +69,7 @@ class MapCursor(Value):
         return cbor.encode_trusted(rows)
 
     def having_shown(self, progress: Mapping[LogKey, Progress]) -> MapCursor:
-        """This cursor, after its reader got a value from a state with this progress."""
+        """Return a copy that notes that the reader saw a value from a state with this progress."""
         shown = dict(self.shown)
         for log_key, each in progress.items():
             shown[log_key] = max(each.last_seq, shown.get(log_key, 0))
@@ -85,7 +89,7 @@ class ChangedKeys:
         self._logs = logs
         self._registry = registry
         self.named: set[str] = set()
-        """The keys that the logs name."""
+        """The changed keys that were found in the logs' transactions."""
         self.searched: dict[bytes, int] = {}
         """By writer, the number from which its writes must be searched for in the rows."""
         for log_key, shown in cursor.shown.items():
@@ -105,6 +109,10 @@ class ChangedKeys:
             self.named.update(write.key for write in group.writes)
 
     def _add_new(self, log_key: LogKey, told: Progress, progress: Progress) -> None:
+        """Add the keys that one log wrote between the cursor (``told``) and now (``progress``).
+
+        If the log cannot supply them all, note that the map's rows must be searched.
+        """
         if progress == told or progress.last_seq < told.last_seq:
             return
         seqs = range(told.last_seq + 1, progress.last_seq + 1)
@@ -117,12 +125,14 @@ class ChangedKeys:
         self.named.update(write.key for group in groups for write in group.writes)
 
     def _search(self, log_key: LogKey, number: int) -> None:
+        """Note that the rows must be searched for this log's writes from ``number`` on."""
         self.searched |= dict.fromkeys(self._reader.writers_of(log_key), number)
 
     def _has_all(self, log_key: LogKey, seqs: range) -> bool:
         return sum(1 for _ in self._logs.entries(log_key, seqs.start, seqs.stop)) == len(seqs)
 
     def _groups(self, log_key: LogKey, seqs: range) -> Iterator[MapWrites]:
+        """Yield the transactions in a range of one log that write to this map."""
         reader = self._reader
         for entry in self._logs.of_kinds(log_key, seqs.start, seqs.stop, (MAP_WRITE.name,)):
             body = self._registry.body(entry)
@@ -132,5 +142,5 @@ class ChangedKeys:
                 yield body
 
     def is_searched_for(self, received: Mapping[bytes, int]) -> bool:
-        """Whether a key with these writes has one that the logs could not name."""
+        """Whether a key's version vector has one of the writes that must be searched for."""
         return any(received.get(writer, -1) >= number for writer, number in self.searched.items())

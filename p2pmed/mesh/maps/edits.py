@@ -49,7 +49,7 @@ class MapEditor:
     def updating(
         self, key: str, changes: Mapping[str, bytes], known: KeyState | None, shown: bytes
     ) -> KeyWrite:
-        """The write of just these fields, of a value that ``has_fields``."""
+        """Make the write that changes only these fields. The value must pass ``has_fields``."""
         return _partial_write(key, split_fields(shown) or {}, changes, known)
 
     def has_fields(self, value: bytes) -> bool:
@@ -73,7 +73,7 @@ class MapEditor:
         return changes
 
     def _default_of(self, name: str) -> bytes:
-        """What this class fills in for a field that an older class left out: nobody's change."""
+        """Return a field's default as JSON, so that filling it in does not count as a change."""
         field = self._own_fields.get(name) if self._own_fields else None
         if field is None:
             return ABSENT
@@ -106,7 +106,10 @@ def _write(
 
 
 def _seen(known: KeyState) -> tuple[tuple[bytes, int], ...]:
-    """The writes that a new one has seen; beyond the limit, first those that still count."""
+    """Return the version vector for a new write, cut to ``SEEN_MAX`` writers.
+
+    Writers whose versions are still current are kept first.
+    """
     writers = list(known.received)
     if len(writers) > SEEN_MAX:
         registers = (known.whole, *known.field_registers().values())

@@ -36,7 +36,7 @@ def apply_writes(act: Act[MapWrites], view: View) -> None:
     rows.note_progress(view, table, entry)
     if is_guest:
         rows.note_guest(view, body.owner, entry)
-    elif _belongs_to_owner(act):  # else one write would give its mesh another village's maps
+    elif _belongs_to_owner(act):  # or a write could give its mesh another village's maps
         rows.note_owner(view, entry.envelope.ledger, body.owner)
 
 
@@ -48,7 +48,7 @@ def _belongs_to_owner(act: Act[MapWrites]) -> bool:
 
 
 def _is_stranger_at_county(act: Act[MapWrites], view: View) -> bool:
-    """Whether a county's ledger, which has many villages' maps, must keep this write apart."""
+    """Whether this is a county's ledger, and the author does not belong to the map's owner."""
     if _belongs_to_owner(act):
         return False
     epoch = epoch_of(view)

@@ -62,7 +62,7 @@ class KeyState(msgspec.Struct, array_like=True):
     """The writes of which no field counts, because a write replaced the whole value."""
     whole: Register
     fields: dict[str, Register] | None
-    """``None`` while the only version gave all its fields: most keys are never split."""
+    """Each field's register; ``None`` while the key has just one write of its whole value."""
 
     @classmethod
     def of_write(
@@ -98,7 +98,7 @@ class KeyState(msgspec.Struct, array_like=True):
         return _field_registers(version, None, {}) if version.has_fields else {}
 
     def without_repeated_value(self) -> KeyState | None:
-        """A shorter form to store, if the fields' registers spell the value of the only version."""
+        """Return a copy without the whole value, if the fields can rebuild it; else ``None``."""
         if self.fields is None or len(self.whole.versions) != 1:
             return None
         if self.whole.versions[0].value != join_fields(self._winning_fields()):
@@ -169,7 +169,7 @@ def _all_have_fields(versions: Iterable[Version]) -> bool:
 
 
 def _rank(version: Version) -> tuple[bool, int, bytes, int]:
-    """Among concurrent versions a value beats a removal, and then the later time wins."""
+    """The sort key of concurrent versions: a value beats a removal, then the later time wins."""
     return bool(version.value), version.time_ms, version.writer, version.number
 
 

@@ -20,15 +20,15 @@ from p2pmed.values import Value
 
 
 class MapParts(Value):
-    """Whose tables make up the maps that one reader sees."""
+    """The owners and guests whose tables together make up the maps that one reader sees."""
 
     owners: Sequence[Owner]
-    """The first is the one whose table a member of the mesh writes."""
+    """Members of the mesh write to the tables of the first owner."""
     guests: Sequence[tuple[Owner, LogKey]] = ()
 
 
 class MapReader:
-    """One map in one state. It is valid only until that state changes."""
+    """Reads one shared map from a ledger's state. It is valid only until that state changes."""
 
     def __init__(self, state: Readable, parts: MapParts, name: str) -> None:
         self.owners = parts.owners
@@ -50,7 +50,7 @@ class MapReader:
 
     @cached_property
     def progress(self) -> dict[LogKey, Progress]:
-        """How far each author log's writes of this map are in the state."""
+        """For each author log, how many of its writes to this map the state has, and the last."""
         total: dict[LogKey, Progress] = {}
         for table in self._tables:
             for log_key, progress in rows.table_progress(self.state, table):
@@ -60,7 +60,7 @@ class MapReader:
         return total
 
     def device_of(self, writer: bytes) -> bytes:
-        """The key of the device whose write of this map names ``writer``."""
+        """Return the key of the device that has the id ``writer`` in this map."""
         return next(each.author for each in self.progress if writer in self.writers_of(each))
 
     def writers_of(self, log_key: LogKey) -> list[bytes]:

@@ -21,7 +21,7 @@ from p2pmed.wire.hashing import labelled_digest
 
 TABLE_BYTES: Final = 16
 PIECE_BYTES: Final = 48 * 1024
-"""A key with many unsettled versions goes on in further rows: a snapshot sends each row whole."""
+"""A key's state beyond this size continues in further rows: a snapshot sends rows whole."""
 _LOG_BYTES: Final = 48
 _IS_CONTINUED: Final = 1
 _IS_SHORTENED: Final = 2
@@ -29,15 +29,18 @@ _IS_SHORTENED: Final = 2
 
 
 class Progress(Wire):
-    """How far one author log's writes of one map are in a state."""
+    """How much of one author log's writing to one map a state contains."""
 
     last_seq: NonNegativeInt
     count: NonNegativeInt
-    """Of transactions; it also grows when one is executed after later ones."""
+    """The number of transactions. It also grows when one is executed after later ones."""
 
 
 class Guest(Wire):
-    """At a county: the first write of a village's map by a log that is enrolled elsewhere."""
+    """Records at a county that a device enrolled elsewhere has written to a village's map.
+
+    ``seq`` is the place of its first such write in its log.
+    """
 
     owner: Owner
     seq: NonNegativeInt
@@ -130,7 +133,7 @@ def note_progress(view: View, table: bytes, entry: Entry) -> None:
 
 
 def count_transaction(view: View, table: bytes, log: bytes, seq: int) -> None:
-    """The same by its place in a log."""
+    """Count a merged transaction in a table's progress, given its log and its place there."""
     before = _PROGRESS.get(view, table, log) or Progress(0, 0)
     _PROGRESS.put(view, Progress(max(before.last_seq, seq), before.count + 1), table, log)
 

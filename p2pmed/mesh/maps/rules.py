@@ -25,7 +25,7 @@ FIELDS_MAX: Final = 256
 GROUP_WRITES_MAX: Final = 256
 WRITER_BYTES: Final = 8
 SEEN_MAX: Final = 512
-"""Writers that one write names; a device is a new writer after each restore."""
+"""The most writers in a write's version vector; each restore makes a device a new writer."""
 
 Writer = Annotated[bytes, msgspec.Meta(min_length=WRITER_BYTES, max_length=WRITER_BYTES)]
 _Log = Annotated[bytes, msgspec.Meta(min_length=48, max_length=48)]
@@ -42,9 +42,9 @@ class Scope(IntEnum):
     """How much of a key a write replaces."""
 
     VALUE = 0
-    """All of it, by a value that is not split, or by a deletion."""
+    """The whole value is deleted, or replaced by one that is not split into fields."""
     ALL_FIELDS = 1
-    """All of it, by an object whose fields merge one by one."""
+    """The whole value is replaced by an object whose fields merge one by one."""
     SOME_FIELDS = 2
     """Only the fields that the write names."""
 
@@ -57,7 +57,7 @@ class KeyWrite(Wire):
     """The whole value after the write, as JSON; empty for a deletion."""
     scope: Scope
     changed: Annotated[tuple[bytes, ...], msgspec.Meta(max_length=FIELDS_MAX)]
-    """Names in UTF-8. As text they would be normalised, and no longer be those in ``value``."""
+    """The changed fields' names, in UTF-8: as text they would be normalised, unlike ``value``."""
     seen: Annotated[tuple[tuple[Writer, NonNegativeInt], ...], msgspec.Meta(max_length=SEEN_MAX)]
     """Each other writer's last write of this key that the author had."""
 
@@ -77,7 +77,7 @@ class BroughtKeys(Wire):
     logs: Annotated[tuple[tuple[_Log, NonNegativeInt], ...], msgspec.Meta(max_length=SEEN_MAX)]
     """The logs that had written to the map there, each with the seq of its last write."""
     keys: Annotated[tuple[tuple[str, bytes], ...], msgspec.Meta(max_length=GROUP_WRITES_MAX)]
-    """Each with its state, as a row has it."""
+    """Each key with its encoded ``KeyState``."""
 
 
 def first_number(seq: int) -> int:

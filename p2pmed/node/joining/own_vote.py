@@ -1,9 +1,9 @@
-"""Whether this device votes, and how a passing script gives back a vote that it got by default.
+"""Track whether this device is a validator, and undo that when a short script closes.
 
-Without ``seats``, devices that run together become validators. Nothing tells a script from a
-station at that time, and a server would be left without a quorum once two scripts had ended.
-So a program that closes soon, and has not shown that it is meant to stay, first restores the
-validators that the network had before it.
+Without ``seats``, devices that run together become validators. At that time a short script looks
+the same as a server, so a server would be left without a quorum once two scripts had ended. A
+program is therefore *passing* until it shows that it is meant to stay. Before a passing program
+closes, it restores the validators that the network had before it.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ WITHDRAWN: Final = b"withdrawn"
 DECLINED: Final = b"vote declined"
 """Row of ``Space.LOCAL``: the last of ``mesh.leave`` and ``mesh.join`` here was ``leave``."""
 _EARLIER_VALIDATORS: Final = b"earlier validators"
-"""Row of ``Space.LOCAL``: their keys (32 each)."""
+"""Row of ``Space.LOCAL``: the keys of the validators to restore (32 bytes each)."""
 STAYING_S: Final = 3_600.0
 """A program that has run for so long is no passing script."""
 GIVE_BACK_S: Final = 20.0
@@ -59,7 +59,7 @@ class OwnVote:
 
     @property
     def earlier_validators(self) -> set[bytes]:
-        """Those that the mesh had when a passing program offered this device; else empty."""
+        """The validators to restore when a passing program closes; empty if there are none."""
         keys = self._disk.get(Space.LOCAL, _EARLIER_VALIDATORS) or b""
         return {bytes(key) for key in batched(keys, 32, strict=True)}
 
@@ -73,17 +73,17 @@ class OwnVote:
             self._disk.stage(Space.LOCAL, _EARLIER_VALIDATORS, b"".join(validators))
 
     def forget_offer(self) -> None:
-        """Stage that there is nothing to give back."""
+        """Stage the deletion of the validators to restore."""
         self._disk.stage(Space.LOCAL, _EARLIER_VALIDATORS, None)
 
     def keep_if_staying(self) -> None:
-        """Make the vote this device's own, if its program has shown that it stays."""
+        """Keep this device a validator for good, if its program has shown that it stays."""
         if not self._is_passing and self.earlier_validators:
             self.forget_offer()
 
 
 async def give_back_vote(node: OperatorPort) -> None:
-    """Before a passing program closes: leave the validators as they were before it came."""
+    """Restore the earlier validators before a short-lived program closes."""
     vote = node.inner.own_vote
     try:
         node.inner.refuse_if_stopped()
@@ -102,7 +102,10 @@ async def give_back_vote(node: OperatorPort) -> None:
 
 
 async def _withdraw(node: OperatorPort) -> None:
-    """Its last request follows its offer in the log, so nobody adds it after it has gone."""
+    """Submit changes of validators until this device has left them, or no quorum allows it.
+
+    The last request follows the device's offer in its log, so nobody adds it after it has gone.
+    """
     inner, vote = node.inner, node.inner.own_vote
     while vote.earlier_validators and (request := _next_request(node)):
         node.desk.disk.stage(Space.LOCAL, VALIDATOR_OFFER, WITHDRAWN)
@@ -111,7 +114,7 @@ async def _withdraw(node: OperatorPort) -> None:
         await inner.until(lambda: not _is_changing(node))
         if not _is_validator(node) and refused_validator(node.final_state(), node.key):
             vote.forget_offer()
-        elif not is_applied:  # as for a vote key that is on its way
+        elif not is_applied:  # for example, a vote key has not arrived yet
             await inner.until(partial(_has_other_request, node, request), REFUSED_PAUSE_S)
 
 
@@ -129,7 +132,7 @@ def _is_validator(node: OperatorPort) -> bool:
 
 
 def _next_request(node: OperatorPort) -> MeshLeave | MeshChange | None:
-    """The next step back; ``None`` if there is no quorum for it."""
+    """Return the next request that restores the validators; ``None`` without a quorum for it."""
     home = node.inner.core.home
     if home is None or home.halted:
         return None
@@ -144,7 +147,10 @@ def _next_request(node: OperatorPort) -> MeshLeave | MeshChange | None:
 def _validators_request(
     node: OperatorPort, home: LocalLedger, away: list[bytes]
 ) -> MeshLeave | MeshChange | None:
-    """Remove the other newcomer, or leave; ``None`` if no quorum would remain."""
+    """Return a request to remove another new validator, or else for this device to leave.
+
+    Returns ``None`` if no quorum would remain.
+    """
     others = set(validator_keys(home.epoch)) - {node.key}
     earlier = others & node.inner.own_vote.earlier_validators or others
     if not _is_quorum_here(earlier, away):

@@ -1,7 +1,7 @@
-"""Carry live messages between the links and this node's readers, beside the replica.
+"""Pass live messages between the network and this node's subscribers, bypassing the replica.
 
 They change nothing that is stored, so they take no step of the replica and wake none of its
-waiters. They leave by a channel's idle queue, and so never delay a record or a vote.
+waiters. They are sent through a channel's idle queue, and so never delay a record or a vote.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from p2pmed.wire import cbor, codec
 from p2pmed.world import World
 
 BATCH_BYTES: Final = 30 * 1024
-"""A batch leaves at once when it has so much: about one frame."""
+"""A batch is sent at once when it reaches this size, which is about one frame."""
 BATCHES_PER_S: Final = TALK_PER_S // 4
 """Beyond this rate messages wait to share a batch: it is half of what a peer reads of a node."""
 BACKLOG_BYTES_MAX: Final = 8 * 1024 * 1024
 BACKLOG_MS_MAX: Final = 5_000
-"""So much may wait for room in one peer's channel, and for so long; the oldest is dropped."""
+"""The size and age limits of the batches that wait for one peer; the oldest is dropped."""
 RETRY_S: Final = 0.01
 
 
@@ -58,7 +58,7 @@ class _Backlog(MutableStruct):
 
 
 class LiveCarrier:
-    """Of one node. ``core()`` is its present replica."""
+    """Sends, relays and delivers one node's live messages. ``core()`` is its current replica."""
 
     def __init__(
         self, links: Links, world: World, core: Callable[[], Core], stopped: asyncio.Future[None]
@@ -99,7 +99,7 @@ class LiveCarrier:
     # --- readers ------------------------------------------------------------------------------
 
     def add_reader(self, topic: str, reader: LiveReader) -> None:
-        """Give ``reader`` the topic's messages from now on, for as long as it is referred to."""
+        """Deliver the topic's messages to ``reader`` from now on. It is held by weak reference."""
         self._send_unsent()  # what was published before is not for it
         self._readers = {name: each for name, each in self._readers.items() if each}
         self._readers.setdefault(topic, WeakSet()).add(reader)
@@ -111,7 +111,7 @@ class LiveCarrier:
     # --- messages -----------------------------------------------------------------------------
 
     def publish(self, topic: str, data: bytes) -> bool:
-        """Send a message with the others of this turn. Returns whether it has filled a batch."""
+        """Add a message to its topic's next batch; return whether that sent the batch at once."""
         unsent = self._unsent.get(topic)
         if unsent is None:
             unsent = self._unsent[topic] = _Unsent(self._clock.wall_ms())
@@ -142,7 +142,7 @@ class LiveCarrier:
             self._rate_allows_at = now + self._rate.owes_ms(None, len(waiting), now)
 
     def receive(self, peer: bytes, raw: bytes) -> None:
-        """Take a peer's message that begins like a batch."""
+        """Decode a batch from a peer, and deliver and relay it if it is new."""
         try:
             batch = codec.decode(raw, LiveBatch)
         except DecodeError as error:

@@ -24,10 +24,10 @@ class MapSource:
         self._name = name
         self._place = place
         self._cached: tuple[Readable, int, MapReader] | None = None
-        """A state, how often the logs had grown then, and its reader."""
+        """The last reader, with the state and the value of ``logs.grown`` that it was made for."""
 
     async def reader(self) -> MapReader:
-        """A reader that is valid until the next ``await``.
+        """Return a reader of the map, which is valid until the next ``await``.
 
         Raises ``NotFound`` for a village of which nothing has arrived.
         """
@@ -35,13 +35,13 @@ class MapSource:
         inner.changes.must_be_own_loop()
         inner.refuse_if_stopped()
         if self._reader_of(inner.core.overlay.so_far) is None:
-            await self._node.catch_up()  # in steps: after a long cut that is thousands of entries
+            await self._node.catch_up()  # in steps: a long outage leaves thousands of entries
         if inner.core.is_placing:
             await inner.until(lambda: not inner.core.is_placing)
         return self._current_reader()
 
     def progress_now(self) -> Mapping[LogKey, Progress]:
-        """How far the writes are here; nothing while a snapshot replaces the state."""
+        """Return each log's progress in this map; empty while a snapshot replaces the state."""
         inner = self._node.inner
         inner.changes.must_be_own_thread()
         inner.refuse_if_stopped()

@@ -16,11 +16,11 @@ from p2pmed.sentences import say
 from p2pmed.wire.text import nfc_text
 
 MERGED_BYTES_MAX: Final = SEEN_MAX * VALUE_BYTES_MAX
-"""Fields that were written apart can exceed the limit of one write together."""
+"""The limit for reading: fields merged from several writes can exceed the limit of one."""
 
 
 class MapValues:
-    """The values of one type. Raises ``ConfigError`` for a type that has no JSON form."""
+    """Encodes and decodes a map's values. Raises ``ConfigError`` if their type has no JSON form."""
 
     def __init__(self, of: Any) -> None:
         require_json_form(of)
@@ -55,12 +55,12 @@ class MapValues:
             ) from None
 
     def field_names(self, stored_names: Iterable[str]) -> tuple[str, ...]:
-        """The names that fields have in the program's class, which may store them under others."""
+        """Translate the stored names of fields to their names in the program's class."""
         own_names = {each.encode_name: name for name, each in self._fields.items()}
         return tuple(own_names.get(name, name) for name in stored_names)
 
     def changed_fields(self, shown: bytes, given: Mapping[str, Any]) -> dict[str, bytes]:
-        """The JSON of fields that replace those of the value ``shown``, by their stored names.
+        """Check new values for fields of ``shown``, and return their JSON by stored name.
 
         Raises ``InvalidTransaction`` for an unknown field, or if the result does not fit the type.
         """
@@ -84,12 +84,12 @@ _ANY: Final = MapValues(Any)
 
 
 def too_large(cause: TooLarge) -> InvalidTransaction:
-    """The refusal of a value beyond a limit."""
+    """Return the error that a caller gets for a value that is too large."""
     return InvalidTransaction.of("value", str(cause), code="too-long")
 
 
 def stored_key(argument: str, key: object) -> str:
-    """A key in its one stored spelling. Raises ``InvalidTransaction`` if it cannot be stored."""
+    """Return a key in Unicode form NFC. Raises ``InvalidTransaction`` if it cannot be stored."""
     with suppress(UnicodeEncodeError):
         if isinstance(key, str) and len((composed := nfc_text(key)).encode()) <= KEY_BYTES_MAX:
             return composed

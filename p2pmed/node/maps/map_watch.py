@@ -16,11 +16,11 @@ if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
 
 SLICE: Final = 256
-"""Keys that are searched or told before other tasks get their turn."""
+"""How many keys are searched or yielded before other tasks get their turn."""
 
 
 class MapWatch:
-    """One reader of the keys with ``prefix``, from ``cursor`` on."""
+    """Watches a shared map's keys that begin with ``prefix``, from ``cursor`` on."""
 
     def __init__(
         self,
@@ -49,13 +49,13 @@ class MapWatch:
             return
 
     async def _changes_so_far(self) -> AsyncGenerator[MapChange[Any]]:
-        """Tell each key that differs between the cursor and the present state, once."""
+        """Yield each key that differs between the cursor and the current state, once."""
         reader = await self._source.reader()
         core = self._node.inner.core
         changed = ChangedKeys(reader, self._cursor, core.logs, core.registry)
         reached = MapCursor.at(reader.progress)
         keys = await self._keys_of(changed)
-        # Until the last key is told, a reader that resumes must get them all again.
+        # Until the last key is yielded, a reader that resumes must get them all again.
         unfinished = self._cursor
         told_from = None
         cursor = b""
@@ -97,7 +97,7 @@ class MapWatch:
         )
 
     async def _until_durable(self, reader: MapReader) -> None:
-        """A stored cursor must not name an entry that a power cut can still take."""
+        """Flush the entries that ``reader`` sees, so that no cursor names one that can be lost."""
         logs = self._node.inner.core.logs
         for log_key, progress in reader.progress.items():
             log = logs.author_log(log_key)

@@ -59,7 +59,7 @@ def village_places(core: Core, state: Readable) -> list[str]:
 
 
 def _accepted_guests(core: Core, state: Readable) -> Iterator[tuple[Owner, LogKey]]:
-    """The logs that are enrolled elsewhere, and whose write the village's ledger has ordered."""
+    """Yield the logs of devices enrolled elsewhere whose write a village's ledger has ordered."""
     blocks = core.component(AnchorRounds).village_blocks
     for log_key, ledger, guest in rows.guests(state):
         is_villages_ledger = _owner_of_ledger(core, ledger) == guest.owner
@@ -73,7 +73,10 @@ def _owner_of_ledger(core: Core, ledger: bytes) -> Owner | None:
 
 
 def _owner_of(core: Core, founding: FoundingProof) -> Owner:
-    """The place of the device that began a mesh: all members name it, also after a recovery."""
+    """Return the owner of a mesh's maps: the place of the device that founded the mesh.
+
+    All members agree on it, also after a recovery.
+    """
     for ledger, _ in core.ledgers.succession.elders(founding):
         founding = core.chains.founding(ledger) or founding
     return Owner(*mesh_place(core, founding.chains[0]))

@@ -1,7 +1,8 @@
-"""The writes of one node's maps on their way to its log: those that wait together share an entry.
+"""Queue a node's map writes, and store those that wait together as one transaction.
 
-There is no timer. A lone write goes at once, and what comes during its flush is the next group.
-A write is never taken back, because the next one of its key names only the fields that differ.
+There is no timer. A lone write is stored at once, and those that come during its flush form the
+next group. A write is never taken back, because the next write of its key names only the fields
+that differ.
 """
 
 import asyncio
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
 
 GROUP_BYTES_MAX: Final = 60 * 1024
-"""Of a group's writes together; the largest single write is smaller."""
+"""The size limit of one group of writes; the largest single write is smaller."""
 _WRITE_BYTES: Final = 12
 _SEEN_BYTES: Final = 20
 
@@ -114,6 +115,6 @@ class WriteQueue:
 
 
 def _size_of(write: KeyWrite) -> int:
-    """At least the bytes that a write takes in its transaction."""
+    """Return an upper bound of the bytes that a write takes in its transaction."""
     texts = sum(len(each) + 3 for each in (write.key.encode(), *write.changed))
     return _WRITE_BYTES + texts + len(write.value) + _SEEN_BYTES * len(write.seen)

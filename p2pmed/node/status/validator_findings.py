@@ -31,7 +31,10 @@ LASTING_S: Final = 8.0
 
 
 def validator_finding(node: NodePort) -> NodeFinding | None:
-    """What is wrong with the number of validators; only a node that runs a machine says it."""
+    """Return a warning if too few validators are reachable, or none is spare.
+
+    Only a node that runs a state machine gives one.
+    """
     core = node.inner.core
     home = core.home
     if not runs_machine(node) or home is None or home.halted or core.is_placing:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 UNREAD_MAX: Final = 10_000
 UNREAD_BYTES_MAX: Final = 16_000_000
-"""What waits for one reader; beyond either limit it loses the oldest."""
+"""The limits of one reader's unread messages; beyond either it loses the oldest."""
 
 _Unread = tuple[bytes, bytes, int, bytes, str, int, int]
 """A message's data, the start of its id, its number, device, sender, time, and ``lost``."""
@@ -69,7 +69,7 @@ class _Subscription[T](Stream[Message[T]]):
         self._carrier.add_reader(topic, self)
 
     def take(self, batch: LiveBatch, arrival: Arrival) -> None:
-        # A gap that began before this subscription is not its loss.
+        # Do not count a gap that began before this subscription as lost messages.
         missed = arrival.missed if arrival.previous > self._began_at else 0
         device, name, time_ms = batch.sender, arrival.sender.name, batch.time_ms
         id_start, unread = device[:16] + batch.series, self._unread

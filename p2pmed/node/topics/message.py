@@ -49,7 +49,7 @@ def with_type[T](message: Message[T], typed: TypedData) -> Message[T]:
 
 
 def topic_name(name: str) -> str:
-    """Check a topic's name, and return it in the one spelling in which it travels."""
+    """Check a topic's name, and return it in Unicode form NFC."""
     require_text("name", name)
     if not 0 < len(composed := nfc_text(name)) <= NAME_CHARS_MAX:
         raise ConfigError(say("a topic's name has 1 to {0} characters", NAME_CHARS_MAX))

@@ -1,4 +1,4 @@
-"""Carry an error that an answering program raised on purpose to the peer that asked."""
+"""Encode and decode the errors with which a program refuses a peer's request."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from p2pmed.replica.network.peer_questions import REFUSAL_CHARS_MAX, Refusal
 from p2pmed.wire import codec
 
 SENT_ERRORS: Final = (*INPUT_ERRORS, Denied, Locked, Unavailable)
-"""Those that refuse a request. A ``Closed`` or ``DiskFull`` would look like the asker's own."""
+"""The errors that are sent. A ``Closed`` or ``DiskFull`` would look like the asker's own."""
 
 _SUBCLASSES: Final = (CommandFailed, ConfigError, InUse, InvalidArgument, InvalidTransaction)
 _CLASSES: Final[dict[str, type[P2pmedError]]] = {

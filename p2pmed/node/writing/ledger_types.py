@@ -1,4 +1,7 @@
-"""Refuses a body of an application's type that the ledger would judge malformed for good."""
+"""Check an application's transaction against the ledger's type for it, before it is signed.
+
+Otherwise the ledger would refuse it as malformed, and that verdict is final.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ def is_in_rules(node: NodePort, kind: Kind[Any]) -> bool:
 
 
 async def wait_for_shapes(node: NodePort, bodies: Iterable[Wire]) -> None:
-    """Let the peers tell a newcomer the ledger's field types before it signs its own type."""
+    """Wait briefly for peers to report the ledger's field types, if these bodies need them."""
     outlines = node.inner.core.component(RuleOutlines)
     if outlines.awaits_shapes and any(is_own_type(node.desk.kind_of(each)) for each in bodies):
         await node.inner.until(lambda: not outlines.awaits_shapes, SHAPES_S)
@@ -40,7 +43,7 @@ async def wait_for_shapes(node: NodePort, bodies: Iterable[Wire]) -> None:
 def must_fit_ledger(node: NodePort, bodies: Iterable[Wire]) -> None:
     """Raise ``ConfigError`` if a body's class was changed without an edition.
 
-    Raises ``Conflict`` if it has one, which the ledger has not taken yet.
+    Raises ``Conflict`` if the class has a new edition that the ledger has not adopted yet.
     """
     for body in bodies:
         if is_own_type(kind := node.desk.kind_of(body)):

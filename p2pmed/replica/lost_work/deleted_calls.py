@@ -1,14 +1,19 @@
 """Keep a rewind from losing work whose entries have expired or were purged.
 
-A rewind gives up blocks, and their calls run again in the successor. Where entries of those blocks
-are deleted, two more steps are needed, and both are staged in the commit that deletes the state:
+After a split, a device *rewinds*: it gives up its side's blocks and joins the other side's ledger,
+the *successor*, where the calls of those blocks run again. A deleted entry cannot run again, so two
+more steps are staged in the commit that deletes the device's state:
 
-* This device signs a tombstone for each of its own, so that the successor can order its log.
-* It saves each machine's rows. In the successor it sends those that its side changed, before it
-  reclaims any call (``mesh/machines/brought_rows.py``). A saved row goes when it is sent.
-  So do the keys of shared maps (``mesh/maps/brought_keys.py``).
+* The device signs a tombstone for each deleted entry of its own, so that the successor can order
+  its log.
 
-Only where entries expire: elsewhere keepers still have them, and they are fetched back.
+* It saves each state machine's *items*: log positions, ``once`` keys and rows. It sends those that
+  its side changed to the successor before any call runs again (``mesh/machines/brought_rows.py``),
+  and deletes each saved item once it is sent. The keys of shared maps are saved and sent in the
+  same way (``mesh/maps/brought_keys.py``).
+
+This is needed only where entries expire. Elsewhere other nodes still keep them, and they are
+fetched back.
 """
 
 from __future__ import annotations
@@ -47,17 +52,17 @@ if TYPE_CHECKING:
     from p2pmed.replica.ordering.ledgers import Ledgers
 
 TOMBSTONES_MAX: Final = 50_000
-"""Each takes a block of the successor, and stays on every node."""
+"""The most tombstones of one rewind: each takes a block, and stays on every node."""
 PIECE_BYTES: Final = 24 * 1024
 MAP_PIECE_BYTES_MAX: Final = 60 * 1024
 COMPARED_MAX: Final = 8_192
-"""Saved items that one step looks at."""
+"""The most saved items that one step compares with the successor's."""
 _MACHINE: Final = b"saved machine "
-"""Row of ``Space.LOCAL``, before a machine's name: its ``_Saved``."""
+"""Key prefix in ``Space.LOCAL``. A machine's name follows; the value is its ``_Saved``."""
 _ITEM: Final = b"saved item "
-"""The same, before a machine's name, ``/``, one of the following bytes, and a key."""
+"""Key prefix of a saved item. A machine's name, ``/``, a tag such as ``_ROW`` and a key follow."""
 _MAP_PIECE, _MAP_END = b"saved map ", b"saved map!"
-"""The same, before a number (4): a ``BroughtKeys`` that is still to be written."""
+"""Key range of the ``BroughtKeys`` that are still to be sent, each under a 4-byte number."""
 _LOG, _KEY, _ROW = b"0", b"1", b"2"
 _GROUP: Final = ".calls.group"
 _ALL: Final = 2**63
@@ -81,7 +86,7 @@ class _Saved(Wire):
 
 
 class DeletedCalls:
-    """The part of one device's rewind that stands in for deleted entries."""
+    """Saves the effects of deleted entries before a rewind, and sends them to the successor."""
 
     def __init__(
         self,
@@ -124,7 +129,7 @@ class DeletedCalls:
                 self._disk.stage(Space.LOCAL, _item_prefix(name) + key, value)
 
     def _ordered_after(self, home: LocalLedger, ledger: bytes, height: int) -> dict[LogKey, range]:
-        """By log, the entries that the home has ordered after that block."""
+        """Return each log's entries that the home ledger ordered after the block at ``height``."""
         shared = dict(log_ends(self._disk, ledger, height))
         keys = (log.key for log in self._logs)
         found = {key: range(shared.get(key, 0), home.chain.ordered_next(key)) for key in keys}
@@ -149,7 +154,7 @@ class DeletedCalls:
         return founding.genesis.created if founding else 0
 
     def _deleted(self, log_key: LogKey, seqs: range) -> Iterator[int]:
-        """The places without an entry; a log's first entry is never deleted."""
+        """Yield the numbers in ``seqs`` whose entry is deleted; a log's first entry never is."""
         return (seq for seq in seqs if seq and self._logs.entry(log_key, seq) is None)
 
     def _own_deleted(
@@ -204,7 +209,7 @@ class DeletedCalls:
         return next(iter(self._disk.scan(Space.LOCAL, _MAP_PIECE, _MAP_END, limit=1)), None)
 
     def _due_machine(self, rules: Registry) -> tuple[str, _Saved] | None:
-        """A machine whose rows these rules can take."""
+        """Return a machine with saved rows for which ``rules`` have a ``brought`` transaction."""
         waiting = self._waiting()
         return next((each for each in waiting if rules.find(_kind_name(each[0]), 1)), None)
 
@@ -213,14 +218,17 @@ class DeletedCalls:
         return last is not None and last.seq >= home.chain.ordered_next(last.log_key)
 
     def is_busy(self, home: LocalLedger, rules: Registry) -> bool:
-        """Whether rows are still to arrive in the home, so that calls must wait."""
+        """Whether saved rows have yet to reach the home ledger, so that calls must wait."""
         is_successor = home.proven.end is None and bool(home.founding.genesis.predecessor)
         if not is_successor or rules.edition < brought_rows.SINCE:
             return False
         return self._is_under_way(home) or bool(self._due_machine(rules) or self._next_map_piece())
 
     def send_next(self, effects: StepEffects, home: LocalLedger, rules: Registry) -> None:
-        """While it ``is_busy``: write the next piece, once the last one is ordered."""
+        """Send the next transaction of saved rows or map keys, once the last one is ordered.
+
+        Call it only while ``is_busy``.
+        """
         if self._is_under_way(home):
             return
         if due := self._due_machine(rules):
@@ -248,7 +256,11 @@ class DeletedCalls:
             self._disk.stage(Space.LOCAL, _MACHINE + name.encode(), None)
 
     def _begin(self, home: LocalLedger, name: str, saved: _Saved) -> _Saved:
-        """Save as deleted each key that this side lacks: a purge forgets deletions too."""
+        """Prepare a machine's saved rows for sending, and return ``saved`` with ``is_exact`` set.
+
+        A row that the successor recovered and this side lacks is saved as deleted, because a purge
+        also removes the markers of deletions.
+        """
         state, start = home.chain.state, _item_prefix(name) + _ROW
         earlier, is_untouched = shadows.recovered_rows(state, _prefix(name), home.ledger)
         for stored_key, _ in state.scan(earlier + b"r/"):
@@ -276,7 +288,7 @@ class _Piece:
         return tuple(self._logs), tuple(self._keys), tuple(self._rows)
 
     def fill(self, items: Iterable[tuple[bytes, bytes]]) -> list[bytes]:
-        """Take items while there is space; returns the keys of those that are done with."""
+        """Add saved items until the transaction is full; return the keys of those handled."""
         saved, taken, size, count = self._saved, list[bytes](), 0, 0
         complete = brought_rows.complete_height(self._state, self._prefix, saved.ledger)
         for key, value in items:
@@ -345,7 +357,10 @@ def _item_prefix(name: str) -> bytes:
 
 
 def _items(state: Readable, name: str, logs: dict[LogKey, range]) -> Iterator[tuple[bytes, bytes]]:
-    """What is saved of a machine. A row comes after its key's old deletion, and replaces that."""
+    """Yield a machine's items to save: log positions, ``once`` keys, deletions and rows.
+
+    Rows come last, so that a row replaces an earlier deletion of its key.
+    """
     for log_key, seqs in logs.items():
         yield _LOG + log_key.to_bytes(), seqs.stop.to_bytes(8)
     for tag, part in ((_KEY, b"k/"), (_ROW, DELETED), (_ROW, b"r/")):

@@ -1,4 +1,4 @@
-"""Live messages: who gets a batch of them next, and whether it counts (``spec/live.md``).
+"""Route batches of live messages, and drop duplicates and forgeries (``spec/live.md``).
 
 A sender gives a signed batch to every peer, and lists those peers in it.
 A receiver passes it on to its own peers that are not listed, so in a full mesh nothing is relayed.
@@ -28,15 +28,15 @@ from p2pmed.wire import cbor, cose
 from p2pmed.wire.codec import Bytes32, NonNegativeInt, Wire
 
 SINCE: Final = 8
-"""The channel version from which on a batch may travel."""
+"""The first channel version that can carry live messages."""
 BATCH_MESSAGES_MAX: Final = 1_024
 MARK_BYTES: Final = 8
-"""Of a device's key: what stands for it in a batch's list of receivers."""
+"""The length of a *mark*: the start of a device's key, in a batch's list of receivers."""
 MARKS_MAX: Final = 512
 """A longer list loses its oldest marks; those devices may then get a copy, which they ignore."""
 SERIES_BYTES: Final = 8
 SERIES_MAX: Final = 4_096
-"""Series that a node remembers, of its own and of others each; the one idle longest goes first."""
+"""The most series that a node remembers, sent and received each; the longest idle goes first."""
 BATCH_START: Final = b"\x89\x18\x63"
 """How every encoded ``LiveBatch`` begins: an array of nine items, and its tag."""
 _SIGNED_PREFIX: Final = b"p2pmed-live-v1:"
@@ -56,9 +56,9 @@ class LiveBatch(Wire, tag=99):
     time_ms: NonNegativeInt
     data: Annotated[tuple[_Data, ...], msgspec.Meta(min_length=1, max_length=BATCH_MESSAGES_MAX)]
     signature: Annotated[bytes, msgspec.Meta(min_length=64, max_length=64)]
-    """The sender's, of all the fields above."""
+    """The sender's signature of all the fields above."""
     reached: Annotated[bytes, msgspec.Meta(max_length=MARKS_MAX * MARK_BYTES)]
-    """The marks of the devices to which this copy's way has given the batch."""
+    """The marks of the devices that were already sent the batch along this copy's route."""
 
 
 class LiveMessages(Component):
@@ -67,7 +67,7 @@ class LiveMessages(Component):
     messages = (MessageType(LiveBatch, price=0, since=SINCE),)
 
     def receive(self, effects: StepEffects, peer: bytes, batch: LiveBatch) -> None:
-        """Ignore it. A real node's shell takes batches itself, since a step would cost more."""
+        """Ignore a batch: a real node handles it in ``LiveCarrier``, without a replica step."""
 
 
 class Arrival(Redacted):
@@ -75,7 +75,7 @@ class Arrival(Redacted):
 
     sender: Member
     missed: int
-    """How many messages of its series, since the last batch that came, never did."""
+    """How many messages of its series were skipped since the last batch that arrived."""
     previous: int
     """What ``LiveRouter.arrivals`` was after that last batch."""
 
@@ -87,7 +87,7 @@ class _Series(MutableStruct):
 
 
 class LiveRouter:
-    """One node's part in spreading batches.
+    """Signs a node's batches, checks those that arrive, and picks the peers to relay them to.
 
     ``identify(device, chain)`` reads a credential chain, and gives the device its mesh's place.
     ``find_member(device)`` says who a device without a channel is: ``None`` if it is unknown or
@@ -163,7 +163,7 @@ class LiveRouter:
         """The peers that should get ``batch`` from this node, and the batch with their marks."""
         peers = [peer for peer in self._peers if peer[:MARK_BYTES] not in batch.reached]
         if peers and _is_county(self.own) and not _is_county(sender):
-            # A village's messages must not fill the thin lines of all the others.
+            # A village's messages must not fill the slow links of all other villages.
             peers = [each for each in peers if _is_county_or_near(self._peers[each], sender)]
         if not peers:
             return peers, batch

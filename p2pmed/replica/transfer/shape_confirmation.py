@@ -1,10 +1,12 @@
-"""Find out which types the fields of an application's transactions have in the home ledger.
+"""Find out which field types an application's transactions have in this node's ledger.
 
-The rules' hash covers only the names of fields, so a class with a retyped field matches it.
-A validator that founded the ledger with a type, or voted it into the rules, confirms its own shape.
-Every other node asks its peers, and prefers a confirmed shape to its own. Only confirmed shapes are
-passed on as such, so a newcomer with a changed class misleads nobody.
-Implements ``spec/machines.md``, 9.11.
+A *shape* describes one transaction type, with the types of its fields. The hash of the ledger's
+rules covers only the fields' names, so a class with a retyped field still matches it.
+
+A validator that founded the ledger with a type, or voted it into the rules, *confirms* its own
+shape. Every other node asks its peers, and prefers a confirmed shape to its own. A node passes a
+shape on as confirmed only if it is, so a newcomer with a changed class misleads nobody. Implements
+``spec/machines.md``, 9.11.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from p2pmed.replica.ordering.stored_outlines import confirm_shapes, is_confirmed
 
 ASK_AGAIN_MS: Final = 1_000
 ASKS_MAX: Final = 10
-"""Of one peer that does not answer."""
+"""How often a peer that does not answer is asked."""
 
 
 class ShapeConfirmation:
@@ -33,11 +35,11 @@ class ShapeConfirmation:
         self._disk = basics.ledgers.disk
         self._own = tuple(each.hashed for each in shapes_of(basics.registry))
         self._reviewed = b"", b""
-        """The ledger and the rules that ``_shapes`` belong to."""
+        """The id of the ledger, and the hash of the rules, that ``_shapes`` belong to."""
         self._shapes: Shapes = ()
         self._is_confirmed = True
         self._asks_left: dict[bytes, int] = {}
-        """By peer that has not answered."""
+        """For each peer that has not answered, how many more times it is asked."""
         self._ask_at = Instant(0)
         self._note_doubts()
 
@@ -53,7 +55,7 @@ class ShapeConfirmation:
 
     @property
     def is_pending(self) -> bool:
-        """Whether a peer may tell of other field types in a moment."""
+        """Whether the ledger's field types are still to be reviewed, or awaited from a peer."""
         return self.needs_review or bool(self._asks_left)
 
     @property
@@ -64,7 +66,7 @@ class ShapeConfirmation:
         return self._ask_at if self._asks_left else None
 
     def review(self, effects: StepEffects, peers: list[bytes]) -> bool:
-        """Turn to the home ledger's rules; returns whether this node has just confirmed its shapes.
+        """Load the shapes of the current rules; return whether this node just confirmed them.
 
         If they stay unconfirmed, ``peers`` are to be asked.
         """
@@ -94,7 +96,10 @@ class ShapeConfirmation:
         return has_seen_change and is_validator and has_announced
 
     def due_requests(self, effects: StepEffects) -> list[tuple[bytes, bytes]]:
-        """The peers to ask now, each with the rules."""
+        """Return the requests for shapes that are due, each as a peer and the rules' hash.
+
+        Each call that finds them due uses up one attempt for each peer.
+        """
         if not self._asks_left or not effects.due(self._ask_at):
             return []
         self._asks_left = {peer: left - 1 for peer, left in self._asks_left.items() if left}
@@ -114,7 +119,7 @@ class ShapeConfirmation:
             self._note_doubts()
 
     def take_answer(self, peer: bytes, rules: bytes) -> None:
-        """Note that a peer has sent all that it knows of these rules."""
+        """Stop asking a peer that has answered, if ``rules`` is the hash that was asked about."""
         if rules == self._reviewed[1]:
             self.drop_peer(peer)
 
@@ -131,9 +136,11 @@ class ShapeConfirmation:
         return True
 
     def _note_doubts(self) -> None:
-        """Blocks can come before the answer, and another result must not halt the node then.
+        """Tell the registry which of the application's types are still unconfirmed.
 
-        A type that the rules lack so far is in doubt too: the next block may bring it.
+        Blocks can arrive before a peer's answer, and a different result for such a type must not
+        halt the node. A type that the rules lack so far is unconfirmed too: the next block may add
+        it.
         """
         settled = () if self._asks_left else {each.hashed for each in self._shapes}
         self._registry.unconfirmed = {each.name for each in self._own if each not in settled}

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class Sequel(NamedTuple):
-    """One entry that tells what became of an operation."""
+    """A later entry about an operation: a correction, withdrawal, dispute or implant."""
 
     entry: Entry
     body: Wire
@@ -33,7 +33,10 @@ class Sequel(NamedTuple):
 async def read_sequels(
     node: SurgeryContext, patient: bytes, surgery: bytes, *, with_contents: bool
 ) -> list[Sequel]:
-    """An operation's sequels, the oldest first. Implants are found only ``with_contents``."""
+    """Return the later entries about an operation, the oldest first.
+
+    Implants are found only ``with_contents``, because only their encrypted part names it.
+    """
     bodies = ((each, node.body(each)) for each in node.patients.about(patient))
     entries = [(each, body) for each, body in bodies if isinstance(body, SEQUEL_BODIES)]
     opened = await _opened(node, patient, surgery, entries) if with_contents else {}
@@ -45,7 +48,10 @@ async def read_sequels(
 async def _opened(
     node: SurgeryContext, patient: bytes, surgery: bytes, entries: Sequence[tuple[Entry, Wire]]
 ) -> dict[bytes, OpenedBody]:
-    """The timeline decides what may be read here; a dispute opens with its record."""
+    """Decrypt the operation's sequels that the patient's timeline shows to this reader.
+
+    A dispute is readable if the disputed record is.
+    """
     with reads_to("select"):
         items = await node.timelines.held_items(patient, bundles=True)
     readable = {each.id for each in items if each.resource}

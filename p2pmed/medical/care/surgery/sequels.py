@@ -1,4 +1,4 @@
-"""Finds what became of an operation beside its numbered steps. Pure.
+"""Finds the later entries about a surgical operation, other than its numbered steps. Pure.
 
 A *sequel* is a later version, a withdrawal, a dispute or its answer, or an implant's record.
 ``surgery show``, a case's export and its verification all take them from here.
@@ -57,7 +57,7 @@ def target_of(body: Wire) -> bytes:
 
 
 def words_of(body: Wire, content: bytes) -> str:
-    """What the opened content of an operation's step or sequel says."""
+    """Return the text to show for the decrypted content of an operation's step or sequel."""
     if isinstance(body, RecordDispute | DisputeAnswer):
         return read_words(content)
     return note_texts(content) or describe_resource(content)

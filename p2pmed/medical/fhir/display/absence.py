@@ -23,7 +23,7 @@ from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
 ALL: Final = "all"
 TO_MEDICINES: Final = "medicine"
 UNSAID: Final = "unsaid"
-"""Nobody knows whether there is one, or of one thing only: nothing is said of others."""
+"""The answer is unknown, or denies only one thing and says nothing of the others."""
 WITHHELD: Final = "withheld"
 """There is an answer, which its sender has left out."""
 NOT_KNOWN: Final = (UNSAID, WITHHELD)
@@ -72,7 +72,10 @@ _MISSING_VALUE_SYSTEMS: Final = (
     *("/data-absent-reason", ":2.16.840.1.113883.4.642.4.1048", "/list-empty-reason"),
     *("/v3-NullFlavor", "/v3/NullFlavor", ":2.16.840.1.113883.5.1008"),
 )
-"""The same of the systems that only say why a value is missing. Words beside them are the value."""
+"""The ends of the addresses of code systems that only say why a value is missing.
+
+Any text beside such a code is the value.
+"""
 _MISSING_VALUE_EXTENSIONS: Final = ("/data-absent-reason", "/iso21090-nullFlavor")
 _UNKNOWN_VALUE: Final = "261665006"
 """SNOMED CT: unknown."""
@@ -124,7 +127,7 @@ _PHRASES: Final = {
     for meaning, phrases in _WORDS.items()
     for phrase in phrases.split(",")
 }
-"""As ``_CODES``, by what people write where a name would stand."""
+"""The list and the meaning, as in ``_CODES``, of each phrase that people write for a name."""
 _NEGATION: Final = re.compile(
     r"\b(?:no|not|none|nil|nk\w+|den(?:y|ies|ied)|negative|kein\w*|nicht|aucun\w*|pas|sans|non|sin"
     r"|ning[uú]n\w*|niega|sem|não|nega|nenhum\w*|nessun\w*|geen|ing(?:en|a)|ikke|ei|brak|nie|žádn\w*"
@@ -143,7 +146,10 @@ def says_none(text: str) -> bool:
 
 
 def none_of(members: Mapping[str, Any]) -> str:
-    """Of what an entry says that there is none, or one of ``NOT_KNOWN``; empty for a real entry."""
+    """Return what an entry denies, such as ``ALL`` or ``TO_MEDICINES``; empty for a real entry.
+
+    An entry that says "not known" gives one of ``NOT_KNOWN``.
+    """
     listed = _LISTS.get(text_or_empty(members.get("resourceType")))
     if listed is None:
         return ""
@@ -151,7 +157,7 @@ def none_of(members: Mapping[str, Any]) -> str:
     said = _for_list(_meaning_of(concept), listed)
     if not said or _names_reaction(members):
         return ""
-    # Only the name is missing where the rest of the entry tells of something.
+    # An entry with details, such as a dose, is a real one whose name is missing.
     is_name_missing = said in NOT_KNOWN and not any(map(_is_about_list, _codings_in(concept)))
     return "" if is_name_missing and _has_details(members) else said
 
@@ -180,7 +186,10 @@ def _concept_in(members: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _for_list(meaning: tuple[str, str] | None, listed: str) -> str:
-    """An answer about another list, such as "no known allergy" as a diagnosis, says nothing."""
+    """Return what ``meaning`` says about the list ``listed``.
+
+    An answer about another list, such as "no known allergy" as a diagnosis, is ``UNSAID``.
+    """
     if meaning is None:
         return ""
     about, said = meaning
@@ -238,8 +247,9 @@ def _other_words(concept: Mapping[str, Any], codings: list[dict[str, Any]]) -> I
 
 
 def _restates(text: str, meaning: tuple[str, str]) -> bool:
-    """Whether words only repeat a code. A denial may be in any language; the chart doubts one
-    whose words mention a medicine.
+    """Whether a text only repeats the meaning of its code.
+
+    A denial may be in any language. The chart doubts one whose text mentions a medicine.
     """
     if text in _PHRASES:
         return True
@@ -248,7 +258,10 @@ def _restates(text: str, meaning: tuple[str, str]) -> bool:
 
 
 def _names_reaction(members: Mapping[str, Any]) -> bool:
-    """FHIR demands a manifestation of each reaction, which some programs fill with "unknown"."""
+    """Whether an allergy entry describes a real reaction.
+
+    FHIR requires a manifestation of each reaction, which some programs fill with "unknown".
+    """
     for reaction in json_objects(members.get("reaction")):
         described = {"text": reaction.get("description")}
         parts = (reaction.get("substance"), described, *json_objects(reaction.get("manifestation")))

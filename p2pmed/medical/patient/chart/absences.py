@@ -18,7 +18,7 @@ from p2pmed.values import replace
 
 
 def denials_among(absences: Iterable[ChartItem]) -> list[ChartItem]:
-    """The entries that say "none", unless an answer that was withheld may be the later one."""
+    """Return the current entries that say "none", unless a withheld answer may be newer."""
     current = [each for each in absences if not is_no_longer_current(each.resource)]
     withheld = [each for each in current if none_of(each.resource) == WITHHELD]
     denials = (each for each in current if none_of(each.resource) not in NOT_KNOWN)
@@ -32,9 +32,10 @@ def denials_among(absences: Iterable[ChartItem]) -> list[ChartItem]:
 def with_denials(
     found: ChartItems, absences: Iterable[SourceRecord], types: Collection[str]
 ) -> ChartItems:
-    """A list of illnesses or medicines, which is ``none`` if that is the last word about it.
+    """Add the entries that say "none" to the chart's list of illnesses or medicines.
 
-    An entry that came later outdates a denial, even once it is over.
+    An empty list gets the state ``none``, unless an illness or medicine was recorded after the
+    denial, even one that has ended since.
     """
     own = (item_of(*each) for each in absences if each[1].get("resourceType") in types)
     denials = [each for each in denials_among(own) if none_of(each.resource) == ALL]

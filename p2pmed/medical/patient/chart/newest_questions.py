@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 async def find[T](
     node: ChartsContext, wanted: type[T], where: object, limit: int, cursor: str
 ) -> NewestMatches[T]:
-    """The answer of ``charts.find_newest``."""
+    """List the patients whose newest record of a type matches, for ``charts.find_newest``."""
     declared = require_declaration(wanted)
     if not isinstance(where, Mapping | None):
         raise InvalidArgument.of("where", say("expected {0}", '{"field": value}'))
@@ -88,7 +88,7 @@ def _match[T](
 
 
 def of_patient[T](opened: OpenedChart, declared: RecordType[T]) -> NewestRecord[T]:
-    """The answer of ``charts.newest``."""
+    """Return one patient's newest record of a type, for ``charts.newest``."""
     newest = newest_records(opened).get(declared.name)
     if newest is None:
         return NewestRecord(state=FactState.CLOSED if opened.has_closed else FactState.UNKNOWN)

@@ -32,13 +32,16 @@ class Newest(NamedTuple):
     """The newest record of one type."""
 
     items: list[TimelineItem]
-    """Several if one visit has several, or two laptops corrected it apart; the last is first."""
+    """Usually one, but several if a visit has several or corrections conflict; newest first."""
     is_sure: bool
-    """False if it was corrected apart, or a later entry is closed here and may be of this type."""
+    """False if corrections conflict, or a later entry is unreadable and may be of this type."""
 
 
 def newest_records(opened: OpenedChart) -> dict[str, Newest]:
-    """By type name, the newest record that stands: by its time, then in the order of writing."""
+    """Return the newest valid record of each type, by the type's name.
+
+    Records are ordered by their own time, and then by when they were written.
+    """
     standing = {
         record: members
         for record, members in opened.records
@@ -53,7 +56,10 @@ def newest_records(opened: OpenedChart) -> dict[str, Newest]:
 
 
 def _newest(opened: OpenedChart, items: list[TimelineItem], first: Mapping[bytes, int]) -> Newest:
-    """``first`` has the position in the timeline of each record's first version."""
+    """Pick the newest of one type's records.
+
+    ``first`` has the position in the timeline of each record's first version.
+    """
     members = opened.said.members
 
     def age(item: TimelineItem) -> tuple[object, ...]:
@@ -82,7 +88,7 @@ def _has_closed_since(opened: OpenedChart, since_ms: int) -> bool:
 
 
 def record_terms(members: Mapping[str, Any]) -> set[str]:
-    """The terms of an application's record: its type, and each value of each field that it has."""
+    """Return a record's search terms: one for its type, and one for each value of each field."""
     name = record_type_name(members)
     found = {_term(name)}
     for field, stored in stored_fields(members).items():
@@ -91,7 +97,7 @@ def record_terms(members: Mapping[str, Any]) -> set[str]:
 
 
 def asked_terms(declared: RecordType[Any], where: Mapping[str, object]) -> Iterator[str]:
-    """The terms that a matching record has all of; the type's own comes last."""
+    """Yield the search terms that a record needs to match ``where``; the type's term is last."""
     for name, value in where.items():
         field = declared.fields.get(name)
         if field is None:
@@ -103,6 +109,6 @@ def asked_terms(declared: RecordType[Any], where: Mapping[str, object]) -> Itera
 
 
 def _term(name: str, field: str = "", value: SingleValue = "") -> str:
-    """A hash, since a value may be a long text."""
+    """Make a search term for the index. It is a hash, since a value may be a long text."""
     text = repr((name, field, comparable(value)))
     return f"{Topic.NEWEST} {blake2b(text.encode(), digest_size=16).hexdigest()}"

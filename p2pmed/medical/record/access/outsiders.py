@@ -1,8 +1,8 @@
-"""Refuse a laptop's changes to a clinic that has its place, and has not admitted it.
+"""Stop a laptop from changing the data of a clinic at its place that has not admitted it.
 
-Its stock and its reports need no refusal: it has its own (``supply/shops.py``, ``reports/``).
-Nor do records, which it can change only with a grant.
-Implements ``spec/facilities.md``, section 10.
+Stock and reports need no such check, because the laptop keeps its own (``supply/shops.py``,
+``reports/``). Nor do patients' records, which it can change only with a grant. Implements
+``spec/facilities.md``, section 10.
 """
 
 from __future__ import annotations
@@ -63,6 +63,7 @@ def not_of_the_clinic() -> Denied:
 
 
 def _is_clinics(desk: Desk, kind: str, body: Wire) -> bool:
+    """Whether a transaction changes a setting of the whole place, or another clinic's entry."""
     if kind in SETTINGS or (kind == "medicine.recall" and getattr(body, "lifted", False)):
         return True
     changed = desk.find(getattr(body, CHANGED_ENTRY[kind])) if kind in CHANGED_ENTRY else None

@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 def own_record_fhir(
     desk: Desk, value: Any, patient: bytes, *, at: str = "", visit: str = ""
 ) -> bytes:
-    """A new record of now, or of a visit and its time. Raises ``Invalid`` for a wrong value."""
+    """Encode ``value`` as a new FHIR record, dated ``at`` or else now.
+
+    Raises ``Invalid`` for a wrong value.
+    """
     now_ms = desk.now_ms()
     declared = require_declaration(type(value))
     return declared.to_fhir(

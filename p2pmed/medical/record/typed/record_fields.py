@@ -38,7 +38,7 @@ type FieldValue = SingleValue | tuple[SingleValue, ...]
 type Answer = dict[str, Any]
 
 ITEMS_MAX: Final = 256
-"""Values in one list."""
+"""The most values that a list field can have."""
 SUPPORTED: Final = (
     "bool, int, float, Decimal, str, date, datetime, Quantity, Coding, an Enum or a Literal; "
     "a tuple[X, ...] or list[X] of one of them; or any of these | None"
@@ -50,11 +50,11 @@ class _ValueType(NamedTuple):
     """How the values of one annotation are checked, stored and read."""
 
     expected: str
-    """What an error says that the field takes."""
+    """The type's name in the error message for a wrong value."""
     to_stored: Callable[[Any], SingleValue | None]
-    """``None`` for a value of another type."""
+    """Converts a program's value for storing; returns ``None`` for a value of another type."""
     from_stored: Callable[[SingleValue], Any]
-    """``None`` for a stored value that this annotation cannot hold."""
+    """Converts a stored value back; returns ``None`` if this annotation cannot hold it."""
 
 
 class RecordField(Value, kw_only=True):
@@ -107,7 +107,7 @@ class RecordField(Value, kw_only=True):
             single = stored[0] if isinstance(stored, tuple) and len(stored) == 1 else stored
             return None if isinstance(single, tuple) else self.value_type.from_stored(single)
         values = [*map(self.value_type.from_stored, values_in(stored))]
-        # A part of a list would pass for all of it.
+        # Return no partial list: a reader would take it for the whole one.
         return None if any(each is None for each in values) else self.container(values)
 
 
@@ -132,7 +132,7 @@ def record_field(name: str, title: str, path: str, hint: Any, *, has_default: bo
 
 
 def _as_list(hint: Any) -> tuple[Any, Any]:
-    """The container of an annotation, or ``None``, and the annotation of a single value."""
+    """Split an annotation into its container (``None`` if it has none) and its item type."""
     origin, inside = typing.get_origin(hint), typing.get_args(hint)
     if origin is list or (origin is tuple and inside[1:] == (Ellipsis,)):
         return origin, bare_annotation(inside[0])
@@ -170,14 +170,20 @@ def _choices(choices: tuple[Any, ...]) -> _ValueType | None:
 
 
 def _stored_choice(choice: Any) -> Any:
-    """A member is stored by name unless its value is a text: ``auto()`` numbers can shift."""
+    """Return the stored form of an ``Enum`` member or a ``Literal`` value.
+
+    A member is stored by name unless its value is a text, because ``auto()`` numbers can shift.
+    """
     if not isinstance(choice, Enum):
         return choice
     return choice.value if isinstance(choice.value, str) else choice.name
 
 
 def _exactly(wanted: type, value: Any) -> Any:
-    """To ``isinstance``, a truth value is a whole number, and a ``datetime`` a date."""
+    """Return ``value`` if it has exactly the type ``wanted``, or else ``None``.
+
+    ``isinstance`` would take a ``bool`` for an ``int``, and a ``datetime`` for a ``date``.
+    """
     return value if type(value) is wanted else None
 
 
@@ -287,7 +293,7 @@ _PARSERS: Final[Mapping[str, Callable[[Any], SingleValue | None]]] = {
 
 
 def _stored_value(answer: Answer) -> SingleValue:
-    """What no field writes, such as another program's year in place of a date, is read as text."""
+    """Parse a FHIR answer. One that no field type fits, such as a bare year, is read as text."""
     for name in answer.keys() & _PARSERS.keys():
         with suppress(ValueError):
             if (value := _PARSERS[name](answer[name])) is not None:
@@ -296,7 +302,7 @@ def _stored_value(answer: Answer) -> SingleValue:
 
 
 def values_in(stored: FieldValue) -> tuple[SingleValue, ...]:
-    """The single values of a field; none of an empty text or list."""
+    """Return a field's values as a tuple, which is empty for an empty text or list."""
     if isinstance(stored, tuple):
         return stored
     return () if stored == "" else (stored,)

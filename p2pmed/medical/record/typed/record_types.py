@@ -46,12 +46,12 @@ class RecordType[T](Value, kw_only=True):
     dataclass: type[T]
     fields: Mapping[str, RecordField]
     has_patient: bool
-    """Whether its values name their patient, as an ``Observation`` does."""
+    """Whether the dataclass has a field ``patient``, which holds the patient's id."""
 
     def to_fhir(
         self, value: T, patient: bytes, *, at: str, written_ms: int, visit: str = ""
     ) -> bytes:
-        """A new record of the time ``at``. Raises ``InvalidTransaction``, naming the field."""
+        """Encode a value as a FHIR record dated ``at``. Raises ``InvalidTransaction``."""
         self._check_patient(value, patient)
         items = [self._item(each, getattr(value, name)) for name, each in self.fields.items()]
         members: dict[str, Any] = {
@@ -85,7 +85,7 @@ class RecordType[T](Value, kw_only=True):
         return value
 
     def corrected(self, raw: bytes, value: T, patient: bytes) -> bytes:
-        """The stored record ``raw`` with the fields in which ``value`` differs from it.
+        """Return the stored record ``raw``, updated in the fields where ``value`` differs.
 
         A field that this class lacks, or whose stored value it cannot hold, stays as it is.
         """
@@ -116,7 +116,7 @@ class RecordType[T](Value, kw_only=True):
 
 
 def _spelled(text: str) -> object:
-    """msgspec asks this for subclasses of ``str``; a number keeps its digits."""
+    """Encode a subclass of ``str`` for msgspec; a ``JsonNumber`` keeps its exact digits."""
     return msgspec.Raw(text.encode()) if isinstance(text, JsonNumber) else str.__str__(text)
 
 
@@ -196,7 +196,10 @@ def _in_words(identifier: str) -> str:
 
 
 def _check_words(declared: RecordType[Any]) -> None:
-    """Every record carries the names and titles, so a restricted one decides the category."""
+    """Raise if a name or title has a confidential word that needs another category.
+
+    Every record carries these names and titles, so they would reveal that word.
+    """
     class_name = declared.dataclass.__name__
     texts = [("title", declared.title), ("name", declared.name)]
     for field in declared.fields.values():
@@ -220,9 +223,9 @@ def declaration_of[T](cls: type[T]) -> RecordType[T] | None:
 
 
 def is_own_value(value: object) -> bool:
-    """Whether a value is meant as one of an application's record type, declared or not.
+    """Whether a value should be saved as an application's record type, declared or not.
 
-    A program may also hand in any object that makes its own FHIR.
+    That excludes an undeclared object that makes its own FHIR, which a program may pass too.
     """
     is_plain = dataclasses.is_dataclass(value) and not hasattr(value, "to_fhir")
     return is_plain or declaration_of(type(value)) is not None
@@ -252,7 +255,7 @@ def read_own(members: Mapping[str, Any], patient: bytes, wanted: type[Any] | Non
 
 
 def missing_fields(value: OwnRecord) -> tuple[str, ...]:
-    """Name the fields of which a record that was read has no value, and which are ``None``.
+    """List the fields that are ``None`` in a record that was read.
 
     The record may be older than the field, or a newer class wrote a value that this one lacks.
     """

@@ -27,7 +27,7 @@ class BookLots:
         self._desk = desk
         self._place = store_place(desk)
         self._new = defaultdict[str, dict[str, int]](dict)
-        """By item: the lots that earlier lines have brought, each with its expiry day."""
+        """For each item, the new lots of earlier lines, each with its expiry day."""
 
     def spelt(self, item: str, typed: str, expiry: int = 0) -> str:
         """Return the known lot that ``typed`` means, or else ``typed`` as the name of a new one.
@@ -63,13 +63,17 @@ class BookLots:
         return lot_expiry_day(self._desk.state(), item, lot) or self._new[item].get(lot, 0)
 
     def _may_expire(self, item: str, lot: str, day: int) -> bool:
-        """Another expiry is another lot, unless this one has such goods apart already."""
+        """Whether goods that expire on ``day`` can belong to ``lot``.
+
+        A different expiry means a different lot, unless this lot already has a separate part for
+        that day.
+        """
         known = self._expiry(item, lot)
         return not (day and known) or day in (known, self._expiry(item, dated_lot(lot, day)))
 
 
 def normalised_shelf_name(name: str) -> str:
-    """Return what all spellings of a ward's or a team's name have in common."""
+    """Normalise a ward's or a team's name for comparison, ignoring case and spaces."""
     return "".join(unicodedata.normalize("NFKC", name).casefold().split())
 
 

@@ -1,7 +1,7 @@
-"""Undo an entry of the book or one of its lines, and tell what that does to the shelves.
+"""Undo an entry of the stock book or one of its lines, and describe how the stock changes.
 
-A count that came later stands, so the undo then moves nothing. People are told so first, and the
-lot is listed to be counted again.
+If a lot was counted after the entry, that count stays valid, and the undo does not change its
+stock. The user is told so first, and the lot is listed to be counted again.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from p2pmed.sentences import join_sentences, say, say_as
 from p2pmed.values import Value, replace
 
 LINES_MAX: Final = 20
-"""So many lots are named; those that were counted come first."""
+"""The most lots that a result names; those that were counted come first."""
 
 
 class UndoResult(Value, kw_only=True):
@@ -47,13 +47,13 @@ class UndoResult(Value, kw_only=True):
 
     lines: tuple[str, ...] = ()
     counted: tuple[LotAt, ...] = ()
-    """The lots whose later count stands in the way."""
+    """The lots that were counted later, and whose stock the undo therefore cannot change."""
     is_short: bool = False
     """Whether a lot would fall below zero, because some of its goods have left since."""
 
 
 class UndoResults:
-    """Works out results against the shelves as they are now."""
+    """Works out how an undo would change the current stock."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
@@ -67,7 +67,10 @@ class UndoResults:
         return self.of_moves(own, undone=entries)
 
     def of_moves(self, moves: Iterable[WaitingMove], undone: Container[bytes] = ()) -> UndoResult:
-        """The result of taking each move's quantity off its shelf. ``undone`` counts go too."""
+        """Work out the stock after each move's quantity is taken off its shelf.
+
+        Counts whose ids are in ``undone`` are ignored, because they are undone too.
+        """
         changes, counts = Counter[LotAt](), dict[LotAt, LotCount]()
         for move in moves:
             count = newest_count(self._desk.state(), *move.goods)
@@ -129,7 +132,7 @@ def note_counted(desk: Desk, result: UndoResult) -> None:
 
 
 def has_separate_lines(desk: Desk, row: BookRow) -> bool:
-    """Whether each lot of an entry can be taken back alone. The two halves of a join cannot."""
+    """Whether an entry's lots can be undone one by one: true only for receipts and counts."""
     are_lines = all(
         each.reason in (MovementReason.RECEIVED, MovementReason.COUNT) for each in row.moves
     )
