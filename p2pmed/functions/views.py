@@ -48,6 +48,10 @@ class OpenedRecord(Redacted, kw_only=True):
     """Whether it was written at a place that has closed, and left its patient to this one."""
     earlier: tuple[tuple[int, bytes], ...] = ()
     """Of the ``Patient``: what it said before each of its last corrections, and since when."""
+    death_ms: int = 0
+    """Of the ``Patient``: when her death was first recorded."""
+    is_death_ours: bool = False
+    """Of the ``Patient``: whether that was at this facility, or at one that it has taken over."""
     source: bytes = b""
     """Internal, of the ``Patient``: what audits a later reading of it from the view."""
     original: bytes = b""

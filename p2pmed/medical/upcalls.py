@@ -206,8 +206,8 @@ class Hooks(Protocol):
     async def return_result(self, referral: bytes, result: bytes, **sure: Any) -> Receipt:
         """Send a FHIR resource back to the facility that referred the patient."""
 
-    async def returned_facts(self, patient: bytes) -> list[Any]:
-        """Reports: the cases that this facility wrote of a patient under a referral's key."""
+    async def returned(self, patient: bytes) -> list[Result]:
+        """As ``results``, with those that were withdrawn, and with the withdrawals."""
 
     async def with_first_diagnosis(self, patient: bytes, condition: bytes) -> bytes:
         """A referred patient's Condition, with the day on which another facility diagnosed the same

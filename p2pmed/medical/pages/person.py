@@ -28,7 +28,9 @@ from p2pmed.medical.patient.chart import (
     WITHDRAWN_MARKS,
     Chart,
     ContraindicationReason,
+    death_source,
     fhir_date_range,
+    other_place,
     spoken_age,
 )
 from p2pmed.medical.patient.chart.service import OpenedChart
@@ -59,6 +61,8 @@ class OpenedPatient(Redacted, kw_only=True):
     """How many years, months or days; ``None`` if nobody knows."""
     died: str
     """A FHIR date, ``yes``, or empty."""
+    death_recorded_at: str = ""
+    """The place that recorded the death, if that is another facility."""
     addresses: tuple[str, ...]
     phones: tuple[str, ...]
     numbers: Mapping[str, str]
@@ -163,6 +167,7 @@ async def open_patient_for_page(
         if not is_former_name(name, day)
     ]
     birth_date = text_or_empty(demographics.get("birthDate"))
+    death = await death_source(node, patient, opened.items) if opened.died else None
     person = OpenedPatient(
         patient=patient,
         handle=handle,
@@ -173,6 +178,7 @@ async def open_patient_for_page(
         age=spoken_age(birth_date, clinic_today(node)),
         died=opened.died,
         hidden=hidden_part(node, patient),
+        death_recorded_at=other_place(node, death),
         addresses=tuple(filter(None, map(data_text, json_objects(demographics.get("address"))))),
         phones=tuple(telephones(demographics)),
         numbers={

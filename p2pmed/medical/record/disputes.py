@@ -19,12 +19,13 @@ from p2pmed.kinds.declarations import Family
 from p2pmed.kinds.entry_ids import EntryId, OptionalEntryId
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
-from p2pmed.ledger.state import View
+from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.delegation import delegation_holds, delegation_row
 from p2pmed.medical.record.dispute_rows import DISPUTES, DisputeRow, answer_disputes, dispute_row
 from p2pmed.medical.record.patients import check_about_patient, patient_keys
 from p2pmed.medical.record.proofs import Proof, is_proven, signed_message
-from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.records import RecordRow, record_row
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, results_of
 from p2pmed.medical.record.sealed_body import SealedContent
 from p2pmed.medical.record.traits import SealedFor
 from p2pmed.mesh.colleagues import is_at_facility
@@ -34,6 +35,8 @@ WORDS_TYPE: Final = "p2pmed/words"
 """Type of a sealed body that is plain text in UTF-8."""
 WORDS_BYTES_MAX: Final = 8 * 1024
 """Two pages by hand; one transaction holds them sealed."""
+RESULTS_SINCE: Final = 14
+"""The first edition in which a record under a referral's key can be disputed."""
 _transaction: Final = Family(ordered=False, traits=(SealedFor.RECORD,))
 
 
@@ -83,13 +86,25 @@ def _inline(sealed: SealedContent) -> bool:
     return sealed.whole and not sealed.parts
 
 
+def _disputed_row(act: Act[Any], view: Readable, record: bytes) -> RecordRow | None:
+    """A record's row, or the one that an answer to a referral would have: it is the receiver's."""
+    if (row := record_row(view, record)) or act.edition < RESULTS_SINCE:
+        return row
+    patient = act.entry.envelope.subject
+    referral = results_of(view, patient).get(record)
+    sent = REFERRAL_TABLE.get(view, patient, referral) if referral else None
+    if sent is None:
+        return None
+    return RecordRow(subject=patient, author=b"", retracted=False, superseded_by=b"", place=sent.to)
+
+
 def _check_dispute(act: Act[RecordDispute], view: View) -> Rejection | None:
     if fault := check_about_patient(act, view):
         return fault
     body, patient = act.body, act.entry.envelope.subject
     if not _inline(body.sealed):
         return Rejection.MALFORMED
-    row = record_row(view, body.record)
+    row = _disputed_row(act, view, body.record)
     if row is None:
         return Rejection.RECORD_UNKNOWN
     if body.record not in act.entry.envelope.refs:
@@ -114,7 +129,7 @@ def _check_dispute(act: Act[RecordDispute], view: View) -> Rejection | None:
 )
 def _dispute(act: Act[RecordDispute], view: View) -> None:
     """Refused unless the patient, or a delegate whose leave stands, signed it, and it names a
-    record of the patient.
+    record of the patient, or from edition 14 an answer to one of her referrals.
     """
     row = DisputeRow(
         record=act.body.record, author=act.entry.author, under=act.body.under, answer=b""
@@ -134,7 +149,7 @@ def _check_answer(act: Act[DisputeAnswer], view: View) -> Rejection | None:
         return Rejection.DISPUTE_UNKNOWN
     if body.dispute not in envelope.refs:
         return Rejection.REFERENCE_MISSING
-    record = record_row(view, row.record)
+    record = _disputed_row(act, view, row.record)
     assert record is not None  # a dispute names a record
     at_home = is_at_facility(view, act.member.place, record.place)
     return None if at_home or record.author == act.entry.author else Rejection.NOT_THE_AUTHOR

@@ -14,7 +14,7 @@ from p2pmed.medical.record.erasure_rules import shreds
 from p2pmed.medical.record.keys.case_keys import PARTIES_MAX
 from p2pmed.medical.record.keys.keyring import WrappedKeys
 from p2pmed.medical.record.sealed_body import SealedContent
-from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
 
 REFERRAL_PURPOSE: Final = "referral"
 """What a referral's wraps are bound to."""
@@ -76,6 +76,25 @@ class ReferralRow(Wire):
 
 REFERRAL_TABLE: Final = Table("referral", ReferralRow, b"rl")
 """Key: pseudonym (16) + id of the send transaction (32)."""
+
+
+class ResultRow(Wire):
+    """That a result belongs to a referral."""
+
+    patient: Bytes16
+
+
+RESULTS: Final = Table("result", ResultRow, b"rt")
+"""Key: referral (32) + id of the return transaction (32)."""
+
+
+def results_of(state: Readable, patient: bytes) -> dict[bytes, bytes]:
+    """The ids of the records written under a patient's referrals, each with its referral."""
+    return {
+        result: referral
+        for referral, _ in REFERRAL_TABLE.scan(state, patient)
+        for result, _ in RESULTS.scan(state, referral)
+    }
 
 
 def as_it_stands(state: Readable, key: bytes, row: ReferralRow) -> ReferralRow:

@@ -65,7 +65,9 @@ def amendment(
     public_reason(reason)
     if result := returned_entry(node, target):
         ahead = sealed.sealed if sealed else None
-        return correction(node, result, resource, reason, before=before, ahead=ahead)
+        return correction(
+            node, result, resource, reason, before=before, ahead=ahead, answers=answers
+        )
     grant_refs: tuple[bytes, ...] = ()
     if node.people.is_about(node.find(target)):
         if resource.type != "Patient":
@@ -80,9 +82,7 @@ def amendment(
         at, ahead = before + len(ends), sealed.sealed if sealed else None
         return [
             *ends,
-            *result_drafts(
-                node, patient, referral, resource, before=at, ahead=ahead, corrects=target
-            ),
+            *result_drafts(node, patient, referral, resource, before=at, ahead=ahead, names=target),
         ]
     sealed = sealed or _sealing(node, replace(resource, category=category), patient)()
     refs = node.consent.refs(patient, target, answers, *grant_refs)
@@ -155,7 +155,7 @@ def retraction(
     if row := record_row(node.state(), target):  # cheaper than its entry
         subject = row.subject
     elif result := returned_entry(node, target):
-        return withdrawal(node, result, reason)
+        return withdrawal(node, result, reason, answers)
     else:
         subject = entry.envelope.subject if (entry := node.find(target)) else patient
     if subject != patient and patient_row(node.state(), subject) is None:

@@ -44,7 +44,7 @@ from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.records import all_record_versions, first_record_version
-from p2pmed.medical.record.referrals import REFERRAL_TABLE, ResultReturn
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, ResultReturn, results_of
 from p2pmed.mesh.membership import member
 from p2pmed.values import Redacted, replace
 
@@ -270,8 +270,10 @@ class Inbox:
         categories, and those on paper. Refresh ``INBOX`` first.
         """
         is_answer = self._answering(patient, referral)
-        rows = self._rows(patient, "author, written_ms", "inbox_record")
-        return sum(is_answer(*each) for each in rows) + len(self._papers(patient, referral))
+        results = results_of(self._node.state(), patient)  # these name their referral themselves
+        rows = self._rows(patient, "record, author, written_ms", "inbox_record")
+        count = sum(is_answer(*written) for record, *written in rows if record not in results)
+        return count + len(self._papers(patient, referral))
 
     def own_answers(self, patient: bytes, referral: bytes) -> int:
         """As ``answers_in_record`` at the receiver, whose own records the view leaves out."""

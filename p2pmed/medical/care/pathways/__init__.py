@@ -24,7 +24,6 @@ FUNCTION: Final = Function(
     views=(
         "p2pmed.medical.care.pathways.residents:RESIDENTS",
         "p2pmed.medical.care.pathways.candidates:MENTIONS",
-        "p2pmed.medical.care.pathways.returned_diagnoses:RETURNED_ILLNESSES",
     ),
     pages=("p2pmed.medical.care.pathways.pages:add_programmes",),
     menu=(Link("/programmes", "Programmes", "day"),),

@@ -48,7 +48,6 @@ from p2pmed.medical.care.pathways.residents import (
     resident_of,
     stored_rows,
 )
-from p2pmed.medical.care.pathways.returned_diagnoses import with_returned
 from p2pmed.medical.care.terminology import (
     FILE_BYTES_MAX,
     Resource,
@@ -202,7 +201,7 @@ class Pathways:
         return Programmes(day=str(day), programmes=tuple(lists), closed=closed, unread=unread)
 
     async def _stored(self, every: Sequence[Programme]) -> Stored:
-        return await with_returned(self._node, stored_rows(self._node, _codes(every)))
+        return stored_rows(self._node, _codes(every))
 
     async def count_due(self) -> int:
         """How many people need a programme's form today; 0 while records are still being read."""

@@ -12,10 +12,9 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.care.referrals.rules import ORDERS_MAX, Letter
     from p2pmed.medical.care.referrals.service import Referral, Referrals
     from p2pmed.medical.care.referrals.service_request import request_members
-    from p2pmed.medical.care.referrals.views import ANSWERS, REFERRALS_VIEW
+    from p2pmed.medical.care.referrals.views import REFERRALS_VIEW
 
 __all__ = [
-    "ANSWERS",
     "FUNCTION",
     "ORDERS_MAX",
     "REFERRALS_VIEW",
@@ -42,6 +41,7 @@ FUNCTION: Final = Function(
         "_referral_text",
         "_referred_patients",
         "_results",
+        "_returned",
         "return_result",
     ),
     kinds=(
@@ -53,7 +53,6 @@ FUNCTION: Final = Function(
     views=(
         "p2pmed.medical.care.referrals.views:REFERRALS_VIEW",
         "p2pmed.medical.care.referrals.views:RETURNED",
-        "p2pmed.medical.care.referrals.views:ANSWERS",
     ),
     has_state_views=True,
     timeline="p2pmed.medical.care.referrals.in_records:TIMELINE",

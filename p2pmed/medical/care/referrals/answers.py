@@ -124,6 +124,8 @@ class ReferralCase(ReferralOverview, NotedAnswer, kw_only=True):
     """The lists of her chart whose new entries the sender passes on now."""
     left_behind: tuple[str, ...] = ()
     """At the sender: the allergies, medicines and illnesses since the letter that have not gone."""
+    others_behind: int = 0
+    """At the sender: how many results, notes and files are newer than the letter, and stay here."""
 
 
 class AgreedWindows(Value, kw_only=True):

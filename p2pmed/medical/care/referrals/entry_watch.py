@@ -9,19 +9,21 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.typed_lookups import own_place
 from p2pmed.kinds.concerns import inbox_topic
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Registry
 from p2pmed.kinds.traits import EffectOnReads, TransactionTrait
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.addenda import EntryOutcome
+from p2pmed.medical.record.access.lent_records import LATE_DAYS, ended_ms
 from p2pmed.medical.record.access.medicine_names import medicine_names
 from p2pmed.medical.record.links import linked_pseudonyms
-from p2pmed.medical.record.referrals import REFERRAL_TABLE, ReferralRow, as_it_stands
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, RESULTS, ReferralRow, as_it_stands
 from p2pmed.medical.record.traits import MedicalTrait
 from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.mesh.colleagues import is_at_facility
@@ -35,7 +37,8 @@ VOID: Final = "prescription.void"
 """It names a prescription by a secret tag, so it may be about any of them."""
 ISSUED: Final = "prescription.issue"
 """It has a new name, and may replace any prescription that was withdrawn or stopped."""
-NEW_RECORDS: Final = ("record.add", "result.return")
+ANSWERED: Final = "result.return"
+NEW_RECORDS: Final = ("record.add", ANSWERED)
 ARRIVED_MAX: Final = 4_096
 """After more, as at a locked node, all open referrals are looked at instead."""
 WRITTEN_MAX: Final = 1_024
@@ -98,11 +101,35 @@ class CorrectionWatch:
         """Look at the entries that have arrived, or at all open referrals, and send what is due."""
         arrived, self._arrived = self._arrived, []
         due = [*self._concerned(arrived)]
+        answered = [each.envelope.subject for each in arrived if each.kind == ANSWERED]
         if self._swept is not self._node.desk.logs:
             self._swept = self._node.desk.logs
             due += await self._watch_all()
+            answered += await self._lately_answered()
         for key in dict.fromkeys(due):
             await self._send(key)
+        await self._pass_on_deaths(answered)
+
+    async def _lately_answered(self) -> list[bytes]:
+        """The patients whom this facility has referred, and whose referral still takes answers."""
+        node, state = self._node, self._node.state()
+        since_ms = node.desk.now_ms() - LATE_DAYS * DAY_MS
+        rows = [*REFERRAL_TABLE.scan(state)] if node.desk.reads_records() else []
+        return [
+            key[:16]
+            async for key, row in node.desk.paced(rows)
+            if is_at_facility(state, own_place(node.desk), row.place)
+            if not 0 < ended_ms(node, row) < since_ms and any(RESULTS.scan(state, key[16:]))
+        ]
+
+    async def _pass_on_deaths(self, patients: Sequence[bytes]) -> None:
+        if not patients or not self._node.desk.reads_records():
+            return
+        from p2pmed.medical.care.referrals.passed_deaths import pass_on_death
+
+        await self._node.desk.catch_up()
+        async for patient in self._node.desk.paced(dict.fromkeys(patients), 8):
+            await pass_on_death(self._node, patient)
 
     def note_written(self, entries: Iterable[Entry]) -> None:
         """Note what this device has written, for ``after_writing``."""
@@ -117,6 +144,8 @@ class CorrectionWatch:
         subject = entry.envelope.subject
         if subject in self._guests and entry.kind in ("record.add", RECORD_NOTE_TYPE):
             return True  # a stop opens here once both it and the note with its key have come
+        if entry.kind == ANSWERED and entry.author != self._node.key:
+            return True  # it may tell of a death, also after its referral has ended
         if subject not in (self._watched or ()):
             return False
         return entry.kind in NEW_RECORDS or subject in self._received or subject in self._medicines

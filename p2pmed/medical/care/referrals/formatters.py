@@ -100,19 +100,26 @@ def _who_comes(row: Mapping[str, Any]) -> str:
     return say("patient {0}", row["patient"][:8]) + (say(" {0}", named) if named else "")
 
 
+def _behind(names: Sequence[str], others: int) -> list[str]:
+    """What is newer than the letter, and has stayed at the sender."""
+    lines = []
+    if names:
+        listing = join_sentences(", ", names)
+        lines.append(say("These newer entries have not gone to the receiver: {0}", listing))
+    if others:
+        lines.append(say("Newer results, notes and files that were not sent: {0}", others))
+    return lines
+
+
 def shown(answer: Mapping[str, Any]) -> list[str]:
     """The letter, with each record in words."""
     result = {**answer, **answer["described"]}
     del result["described"], result["answer"]
     delivery = IN_WORDS[result.pop("delivery", ReferralDelivery.UNCONFIRMED)]
     changes = [line for each in result.pop("changes", ()) for line in (*item(each), "")]
-    behind = join_sentences(", ", result.pop("left_behind", ()))
+    behind = _behind(result.pop("left_behind", ()), result.pop("others_behind", 0))
     return [
-        *(
-            [say("These newer entries have not gone to the receiver: {0}", behind)]
-            if behind
-            else []
-        ),
+        *behind,
         *([say("Changes to the record since the letter was sent"), *changes] if changes else []),
         *field_lines(result),
         delivery,

@@ -31,6 +31,13 @@ if TYPE_CHECKING:
 
 UNACCEPTED_DAYS: Final = 30
 """A referral that nobody has accepted for so long gets no new entries: she may never go there."""
+_NEVER_FOLLOW: Final = frozenset(
+    {
+        *("Observation", "DiagnosticReport", "Procedure", "Immunization"),
+        *("ClinicalImpression", "DocumentReference", "Media", "QuestionnaireResponse"),
+    }
+)
+"""The types of results, notes and files, which a sender may take to have gone as well."""
 
 
 def followed_parts(node: ReferralsContext, letter: Entry) -> tuple[ChartPart, ...]:
@@ -73,6 +80,21 @@ def unsent_entries(
         for record, part in current
         if held.isdisjoint(all_record_versions(state, record))
     }
+
+
+def count_unsent_others(
+    node: ReferralsContext, letter: Entry, opened: OpenedChart, shared: Container[Category | None]
+) -> int:
+    """Count this facility's results, notes and files since a letter, but for ``shared`` ones."""
+    sent, current = _sent_so_far(node, letter), dict(opened.records)
+    later = (
+        each.id
+        for each in opened.items
+        if each.kind in _NEVER_FOLLOW and each.author in opened.own_devices and each.id in current
+        if (entry := node.find(each.id)) and entry.envelope.hlc > letter.envelope.hlc
+        if category_of(node, entry) not in shared
+    )
+    return sum(sent.isdisjoint(all_record_versions(node.state(), each)) for each in later)
 
 
 def _sent_so_far(node: ReferralsContext, letter: Entry) -> set[bytes]:

@@ -532,6 +532,7 @@ async def _one(
         answer=case.answer,
         changes=case.changes,
         left_behind=case.left_behind,
+        others_behind=case.others_behind,
         text=words_typed,
         in_words=in_words,
         **_contents(node, along),

@@ -26,12 +26,21 @@ from p2pmed.kinds.registry import Act, Checked, Kind, RecordOpening, always_urge
 from p2pmed.kinds.roles import CARE_ROLES
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.record.dispute_rows import answer_disputes, dispute_row
+from p2pmed.medical.record.disputes import RESULTS_SINCE
 from p2pmed.medical.record.grant_sources import cut_referral
 from p2pmed.medical.record.key_authority import is_key_of
 from p2pmed.medical.record.keys.case_keys import RECORDS_MAX
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.patients import check_about_patient, duplicate_reader_fault, patient_row
-from p2pmed.medical.record.referrals import REFERRAL_TABLE, ReferralRow, ReferralSend, ResultReturn
+from p2pmed.medical.record.referrals import (
+    REFERRAL_TABLE,
+    RESULTS,
+    ReferralRow,
+    ReferralSend,
+    ResultReturn,
+    ResultRow,
+)
 from p2pmed.medical.record.traits import HasPublicReason, ReadersChange, SealedFor
 from p2pmed.mesh.colleagues import facility_places, is_at_facility
 from p2pmed.mesh.membership import MEMBER_TABLE
@@ -71,12 +80,6 @@ class ReferralClose(Wire):
     reason: ReasonCode
 
 
-class ResultRow(Wire):
-    """That a result belongs to a referral."""
-
-    patient: Bytes16
-
-
 class _PartiesRow(Wire):
     """The box ids of the keys to which a referral was sealed."""
 
@@ -85,8 +88,6 @@ class _PartiesRow(Wire):
 
 _PARTIES: Final = Table("referral_parties", _PartiesRow, b"rP")
 """Key: referral (32). Referrals of earlier versions have no row."""
-RESULTS: Final = Table("result", ResultRow, b"rt")
-"""Key: referral (32) + id of the return transaction (32)."""
 _transaction: Final = Family(prunable=True, ordered=False, roles=CARE_ROLES)
 
 
@@ -229,6 +230,10 @@ def base_close(act: Act[ReferralClose], view: View) -> None:
 def base_result(act: Act[ResultReturn], view: View) -> None:
     row = ResultRow(patient=act.entry.envelope.subject)
     RESULTS.put(view, row, act.body.referral, act.entry.id)
+    for ref in act.entry.envelope.refs if act.edition >= RESULTS_SINCE else ():
+        dispute = dispute_row(view, row.patient, ref)  # a withdrawal or correction answers it
+        if dispute and RESULTS.get(view, act.body.referral, dispute.record):
+            answer_disputes(view, act.entry, dispute.record)
 
 
 def _send_to_keys(act: Act[ReferralSend], view: View) -> None:

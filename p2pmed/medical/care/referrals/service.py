@@ -74,11 +74,14 @@ from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, Exam
 from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
 from p2pmed.medical.care.referrals.exams import Warned
 from p2pmed.medical.care.referrals.formatters import agreed, examined, listed, sent, shown
-from p2pmed.medical.care.referrals.later_entries import followed_parts, unsent_entries
+from p2pmed.medical.care.referrals.later_entries import (
+    count_unsent_others,
+    followed_parts,
+    unsent_entries,
+)
 from p2pmed.medical.care.referrals.lent_keys import lend
 from p2pmed.medical.care.referrals.rules import (
     LETTER_TYPE,
-    RESULTS,
     Letter,
     ReferralAccept,
     ReferralClose,
@@ -116,6 +119,7 @@ from p2pmed.medical.record.access.lent_records import person_keys
 from p2pmed.medical.record.access.lookups import category_of, ending_refs, facility_refs, log_ref
 from p2pmed.medical.record.access.own_types import own_record_fhir
 from p2pmed.medical.record.access.parties import refuse_leaver
+from p2pmed.medical.record.access.passed_results import passed_keys
 from p2pmed.medical.record.access.people import entries_of_histories
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.quoted_copies import copy_drafts
@@ -138,7 +142,7 @@ from p2pmed.medical.record.keys.case_keys import (
     new_case_key,
     wrap_case,
 )
-from p2pmed.medical.record.keys.keyring import Category, WrappedKeys
+from p2pmed.medical.record.keys.keyring import Category, CategoryKey, WrappedKeys
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.public_reasons import CareReason
@@ -146,6 +150,7 @@ from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.referrals import (
     REFERRAL_PURPOSE,
     REFERRAL_TABLE,
+    RESULTS,
     ReferralRow,
     ReferralSend,
     ResultReturn,
@@ -474,6 +479,7 @@ class Referrals:
             try:
                 case = self._island.keys(patient, body.wraps)
             except Denied, NotFound, DecodeError:
+                found += await self._passed(each)
                 continue
             here = self._island.worth_opening(
                 entry, filter(None, map(self._node.find, each.results))
@@ -481,7 +487,7 @@ class Referrals:
             if self._has_ended(each):
                 here = [at for at in here if clinic_of(self._node.desk).is_own(at.author)]
             await self._node.reader.reading(here, about=patient, under=each.id)
-            opened = [await self._open_result(at, case, each.row.author) for at in here]
+            opened = [await self._open_result(at, case.key, each.row.author) for at in here]
             allowed = await self._island.allowed(entry, filter(None, opened))
             # A long result takes seconds, in which the leave may end.
             has_ended = any(map(self._has_ended, self._keyed([patient + each.id])))
@@ -492,6 +498,18 @@ class Referrals:
             )
         return with_withdrawals(self._node, found)
 
+    async def _passed(self, referral: Referral) -> list[Result]:
+        """The results of others' referral that this device reads by a grant of their category."""
+        node, patient = self._node, referral.patient
+        keys = passed_keys(node, patient)
+        here = [*filter(None, (node.find(each) for each in referral.results if each in keys))]
+        if not here:
+            return []
+        await node.reader.reading(here, about=patient)
+        opened = [await self._open_result(at, keys[at.id], referral.row.author) for at in here]
+        keys = passed_keys(node, patient)  # the grant may have ended meanwhile
+        return [each for each in opened if each and each.id in keys]
+
     def _has_ended(self, referral: Referral) -> bool:
         """Whether this device is of the receiver's side, and its leave has ended."""
         row = referral.row
@@ -499,14 +517,17 @@ class Referrals:
             return False
         return row.has_ended(self._node.opener.now_ms())
 
-    async def _open_result(self, entry: Entry, case: CaseKeys, sender: bytes) -> Result | None:
+    async def _open_result(
+        self, entry: Entry, key: CategoryKey | bytes, sender: bytes
+    ) -> Result | None:
+        """Decrypt a result with its referral's key, or with its own."""
         body = self._node.body(entry)
         if not isinstance(body, ResultReturn):
             return None
         try:
             must_be_whole(entry)
-            key = body_key(body.sealed, case.key)
-            opened = await self._node.opener.open_by(body.sealed, entry, key)
+            own = key if isinstance(key, bytes) else body_key(body.sealed, key)
+            opened = await self._node.opener.open_by(body.sealed, entry, own)
             raw, secret = opened.resource, None
             resource = await in_thread_if_large(len(raw), reread_resource, raw)
             if self._island.is_for_colleague(entry, sender):
@@ -982,12 +1003,13 @@ class Referrals:
         letter, records, changes, refusal = None, list[Result](), list[InboxItem](), ""
         follows: tuple[ChartPart, ...] = ()
         left_behind: tuple[str, ...] = ()
+        others_behind = 0
         try:
             letter = await self._letter(referral)
             records = await self.records(referral)
             changes = await node.inbox.changes(found.patient, referral)
             follows = followed_parts(node, self._sent(referral)[0])
-            left_behind = await self._left_behind(found, letter)
+            left_behind, others_behind = await self._left_behind(found, letter)
         except (Denied, NotFound) as denied:
             refusal = str(denied)
         answer = await node.inbox.answer(found.patient, referral, letter.orders if letter else ())
@@ -1010,13 +1032,14 @@ class Referrals:
             changes=tuple(changes),
             follows=follows,
             left_behind=left_behind,
+            others_behind=others_behind,
         )
 
-    async def _left_behind(self, referral: Referral, letter: Letter) -> tuple[str, ...]:
-        """The names of the chart's entries since an open letter of ours that have not followed."""
+    async def _left_behind(self, referral: Referral, letter: Letter) -> tuple[tuple[str, ...], int]:
+        """What has not followed an open letter of ours: the chart's names, and how many others."""
         node, entry = self._node, self._sent(referral.id)[0]
         if referral.row.closed or not clinic_of(node.desk).is_own(referral.row.author):
-            return ()
+            return (), 0
         opened, chart = await self._chart(referral.patient)
         later = {each.id for each in opened.items if each.recorded_ms >= entry.envelope.hlc >> 16}
         unsent = [
@@ -1025,7 +1048,8 @@ class Referrals:
             if each in later and category_of(node, node.find(each)) not in letter.categories
         ]
         names = omitted_names(opened, chart, unsent, letter.categories)
-        return tuple(await self._chart_attachments(referral.patient, names))
+        others = count_unsent_others(node, entry, opened, letter.categories)
+        return tuple(await self._chart_attachments(referral.patient, names)), others
 
     def _without_withheld(self, referral: Referral, letter: Letter) -> str:
         """A letter's text without the lines of entries that were erased or restricted since."""

@@ -7,8 +7,7 @@ from typing import Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
-from p2pmed.medical.care.referrals.rules import RESULTS
-from p2pmed.medical.record.referrals import REFERRAL_TABLE, ReferralRow
+from p2pmed.medical.record.referrals import REFERRAL_TABLE, RESULTS, ReferralRow
 
 
 def _rows(desk: Desk, key: bytes, row: ReferralRow) -> Iterator[Row]:
@@ -29,14 +28,4 @@ RETURNED: Final = View(
     tables={"referral_result": "id BLOB, result BLOB"},
     source=RESULTS,
     state=lambda desk, key, row: [("referral_result", key[:32], key[32:])],
-)
-ANSWERS: Final = View(
-    name="answers to referrals",
-    tables={"referral_answer": "patient BLOB, author BLOB, written_ms INT"},
-    indexes=("referral_answer (written_ms)", "referral_answer (patient)"),
-    kinds=("result.return",),
-    transaction=lambda desk, entry: [
-        ("referral_answer", entry.envelope.subject, entry.author, entry.envelope.hlc >> 16)
-    ],
-    kept_only=True,
 )

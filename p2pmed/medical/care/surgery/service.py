@@ -768,7 +768,7 @@ class Surgery:
     ) -> Receipt:
         """Close an operation's record as complete; one of the signers must be a surgeon.
 
-        An outcome that says the patient died is written into the patient's details too.
+        An outcome that says the patient died records her death too.
         """
         signed = tuple(signers)
         receipt = await self._write(
@@ -803,10 +803,9 @@ class Surgery:
             clinic_day_at(node.desk.days, each) for each in (performed, closing.occurred_ms)
         )
         died = Correction(died=day_text(last) if first == last else DIED)
-        # The operation is closed in any case; `outcomes due` shows a death that is not recorded.
-        with suppress(*REQUEST_ERRORS):
-            if not await node.people.died(patient):
-                await node.patients._correct(patient, died, reason="died")
+        if not await node.people.died(patient):
+            receipt = await node.patients._correct(patient, died, reason="died")
+            receipt._raise_if_refused()
 
     @act(CARE, name="close", example="77c0 --sign surgeon=s.keys", reads_to="show")
     async def finish(

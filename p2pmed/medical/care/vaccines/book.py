@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import date, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -20,7 +20,6 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.referrals import ANSWERS
 from p2pmed.medical.care.vaccines.doses import Child, Dose, dose_of
 from p2pmed.medical.clinic_time import clinic_today
 from p2pmed.medical.fhir.display.parts import json_objects, text_or_empty
@@ -36,7 +35,6 @@ from p2pmed.medical.record.names.search_terms import birth_as_written
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.policy import RESTRICTED_CATEGORIES
 from p2pmed.medical.record.records import first_record_version, record_row
-from p2pmed.medical.record.referrals import REFERRAL_TABLE
 from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.values import replace
 
@@ -48,7 +46,6 @@ NEW_DOSE_DAYS: Final = 60
 """A dose that is written down later than that is history. No vial is open for half as long."""
 AT_ONCE: Final = 16
 """People put together before other tasks get their turn."""
-_Returned: TypeAlias = dict[bytes, tuple[list[Row], list[Dose]]]
 _DOSE: Final = msgspec.msgpack.Decoder(Dose)
 
 
@@ -87,13 +84,10 @@ class VaccineBook:
         self._node = node
         self._known: dict[bytes, tuple[object, Child]] = {}
         """By person: the rows that a ``Child`` was made of, and that child."""
-        self._returned: _Returned = {}
-        """By patient: the ids of her referrals' results, and the doses among them."""
 
     def forget(self) -> None:
         """Drop what is in memory: the session is over, or something was erased."""
         self._known.clear()
-        self._returned.clear()
 
     async def born_since(self, day: date) -> Sequence[Child]:
         """Everybody of this place who was born then or later, and whose name may be read here."""
@@ -101,34 +95,10 @@ class VaccineBook:
             "vaccine_person",
             "birth >= substr(?1, 1, 4) AND birth >= substr(?1, 1, length(birth))",
         )
-        children = await self._those(*born, day.isoformat())
-        await self._node.views.refresh(ANSWERS)
-        rows = self._node.views.query(ANSWERS, "SELECT DISTINCT patient FROM referral_answer")
-        paced = self._node.desk.paced
-        referred = {
-            e async for (name,) in paced(rows) for e in linked_pseudonyms(self._node.state(), name)
-        }
-        return [
-            await self._with_returned(e, self._returned) if e.patient in referred else e
-            for e in children
-        ]
-
-    async def _with_returned(self, child: Child, known: _Returned) -> Child:
-        """Add the doses that a hospital gave during a referral, which are in no view of records."""
-        node, doses = self._node, list[Dose]()
-        for name in linked_pseudonyms(node.state(), child.patient):
-            ids = node.views.query(
-                ANSWERS, "SELECT key FROM referral_answer WHERE patient = ?", (name,)
-            )
-            if ids and known.get(name, ((),))[0] != ids:
-                known[name] = ids, await self._sent_back(name)
-            doses += known[name][1] if ids else ()
-        if not doses:
-            return child
-        every = sorted((*child.doses, *doses), key=lambda each: each.told)
-        return replace(child, doses=tuple(every)).seen_on(clinic_today(node))
+        return await self._those(*born, day.isoformat())
 
     async def _sent_back(self, patient: bytes) -> list[Dose]:
+        """The doses under a referral's key; a card may open more of them than the view has."""
         results = []
         with suppress(Denied, NotFound), reads_to("select"):
             results = await self._node.hooks.results(patient)
@@ -198,14 +168,11 @@ class VaccineBook:
             raw = await node.people.brief(history)
             if raw is None or is_directory(raw):
                 return None
-            child = self._child(patient, raw, await self._read(doses)).seen_on(clinic_today(node))
-        if not any(
-            any(REFERRAL_TABLE.scan(node.state(), e))
-            for e in linked_pseudonyms(node.state(), patient)
-        ):
-            return child
-        await node.views.refresh(ANSWERS)
-        return await self._with_returned(child, {})  # a card may open more than the lists may keep
+            given = [*await self._read(doses)]
+        for name in linked_pseudonyms(node.state(), patient):
+            if returned := await self._sent_back(name):
+                given = sorted((*given, *returned), key=lambda each: each.told)
+        return self._child(patient, raw, tuple(given)).seen_on(clinic_today(node))
 
     async def _doses_of(self, patient: bytes) -> list[Entry]:
         """Records of doses that stand, under all registrations of the person."""

@@ -322,6 +322,7 @@ class Exporter:
         found |= await self._all_labelled(subject, [e for e in records if e not in versions])
         found = await self._as_charted(subject, found)
         who = await self._node.people.known(subject)
+        who = who and await self._node.people.with_reported_death(subject, who)
         if not found and (who is None or set(versions).isdisjoint(records)):
             return False
         entries, targets = await self._with_targets(subject, found, who)

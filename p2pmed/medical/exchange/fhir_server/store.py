@@ -350,7 +350,7 @@ class Store:
         async with self._node.reader.reading(entry for _, entry in history):
             for end, (each, entry) in enumerate(history, 1):
                 raw, updated = (
-                    await self._node.people.whole(history[:end]),
+                    await self._node.people.as_written(history[:end]),
                     entry.envelope.hlc >> 16,
                 )
                 if raw is not None:

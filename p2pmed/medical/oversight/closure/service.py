@@ -313,9 +313,15 @@ class Closure:
             key[16:20].hex() for key, r in referrals if r.to == place != "" and not r.closed
         ]:
             yield say("close the referrals to this place, and call their senders: {0}", _some(sent))
-        about = (record_row(state, row.record) for _, _, row in self._node.disputes.unanswered())
-        if count := sum(row is not None and row.author in closing.leaving for row in about):
+        if count := self._open_disputes(closing):
             yield say("answer patients' objections to entries of this place: {0}", count)
+
+    def _open_disputes(self, closing: _Closing) -> int:
+        """An answer to a referral has no row in the state, so its entry tells who wrote it."""
+        state = self._node.state()
+        disputed = (row.record for _, _, row in self._node.disputes.unanswered())
+        about = (record_row(state, each) or self._node.find(each) for each in disputed)
+        return sum(row is not None and row.author in closing.leaving for row in about)
 
     def _goods_to_do(self, closing: _Closing) -> Iterator[str]:
         state, leaving, place = self._node.state(), closing.leaving, closing.place

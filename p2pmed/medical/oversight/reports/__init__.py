@@ -105,7 +105,6 @@ FUNCTION: Final = Function(
         "vaccines",
     ),
     hooks=(
-        "returned.returned_facts",
         "p2pmed.medical.oversight.reports.referred_cases:with_first_diagnosis",
         "p2pmed.medical.oversight.reports.undeducted_medicines:undeducted",
     ),

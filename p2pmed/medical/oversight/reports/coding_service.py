@@ -12,10 +12,8 @@ from p2pmed.errors import Denied, Invalid, NotFound
 from p2pmed.functions.argument_types import Patient
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.partly_saved import note_saved_so_far
-from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.roles import CARE
 from p2pmed.functions.wide_parameters import OneOrMore
-from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.catalogue import Certainty, ConceptCatalogue, ConceptRow, LabResult
 from p2pmed.medical.catalogue.choices import SUBSTANCES, meaning_of, picked, typed
 from p2pmed.medical.catalogue.name_spelling import normalised_name as folded
@@ -62,10 +60,6 @@ class Coding:
 
     def __init__(self, node: ReportsContext) -> None:
         self._node = node
-        self._returned: dict[tuple[str, str], list[tuple[bytes, bytes]]] = {}
-        """By kind and words: waiting records under a referral's key, each with its patient."""
-        node.sessions._at_lock.append(self._returned.clear)
-        node.erasure.at_erasure.append(self._returned.clear)
 
     async def _waiting(
         self, patience_s: float | None, *, shown: bool = False, every_complaint: bool = False
@@ -77,9 +71,8 @@ class Coding:
         await self._node.views.refresh(REPORT_FACTS_VIEW, patience_s=patience_s)
         # No index has prescriptions, so who cannot wait counts without them.
         names = self._node.prescriptions.uncoded(shown=shown) if patience_s is None else ()
-        returned = Counter(await self._read_returned(is_all=patience_s is None))
         recorded = await self._recorded(every_complaint=every_complaint)
-        return returned + Counter(dict(recorded)) + Counter(("medicine", e) for e in names)
+        return Counter(dict(recorded)) + Counter(("medicine", e) for e in names)
 
     async def _recorded(self, *, every_complaint: bool) -> tuple[tuple[tuple[str, str], int], ...]:
         """What waits in the view. It is kept, since each visit's complaint is looked at."""
@@ -90,18 +83,6 @@ class Coding:
 
         requested = every_complaint, node.codes.catalogue(), node.medicines.tables
         return await node.timelines.kept.across("uncoded words", requested, counted)
-
-    async def _read_returned(self, *, is_all: bool = True) -> list[tuple[str, str]]:
-        """The kind and words of what waits under a referral's key: all, or that of a month."""
-        span = 0 if is_all else self._node.desk.now_ms() - 31 * DAY_MS, 2**62
-        found = sorted(
-            await period_reader.returned_uncoded(self._node, span), key=lambda e: -e[1].day
-        )
-        if is_all:
-            self._returned.clear()
-            for patient, fact in found:
-                self._returned.setdefault((fact.mark, fact.text), []).append((fact.record, patient))
-        return [(fact.mark, fact.text) for _, fact in found]
 
     async def count_uncoded(self, *, patience_s: float | None = None) -> int:
         """How many entries wait to be coded."""
@@ -125,26 +106,17 @@ class Coding:
         """The records with these words; complaints that need no code come last."""
         sql = f"""SELECT DISTINCT record, patient FROM report_uncoded WHERE kind = ? AND words = ?
             AND patient = coalesce(?, patient) ORDER BY {IS_DIAGNOSED}, day DESC"""  # noqa: S608
-        returned = (e for e in self._returned.get((kind, text), ()) if patient in (None, e[1]))
         requested = (
             self._node.views.query(REPORT_FACTS_VIEW, e, (kind, text, patient))
             for e in (sql, _NAMED)
         )
-        return [*returned, *chain(*requested)]
+        return [*chain(*requested)]
 
     async def _codable(self) -> Counter[tuple[str, str]]:
         """All that ``code`` takes: also words that need no code, or count by a known name."""
         waiting = Counter(await self._waiting(None, every_complaint=True))
         named = self._node.views.query(REPORT_FACTS_VIEW, "SELECT kind, words FROM report_named")
         return waiting + Counter((kind, text) for kind, text in named)
-
-    async def _source(self, patient: bytes, record: bytes) -> bytes | None:
-        """The FHIR resource of a waiting record."""
-        if not returned_entry(self._node, record):
-            return period_reader.source_of(self._node, record)
-        with reads_to("select"):
-            results = await self._node.hooks.results(patient)
-        return next((each.resource for each in results if each.id == record), None)
 
     @act(CARE, words=formatters.to_be_coded, reads=True, reads_to="list")
     async def uncoded(
@@ -279,10 +251,9 @@ class Coding:
     ) -> list[Receipt]:
         node, written = self._node, RecordBatch(self._node, patient)
         await node.views.refresh(REPORT_FACTS_VIEW, patients=[patient])
-        await self._read_returned()
         # Looked up again: closing one entry gives its copies new versions too.
         record = next((each for each, _ in self._entries(kind, text, patient)), b"")
-        if (source := await self._source(patient, record)) is None:
+        if (source := period_reader.source_of(node, record)) is None:
             raise NotFound(say("no entry waits with these words"), hint="`p2pmed reports uncoded`")
         first, *more = coded(
             self._catalogue(kind), parse_json(source, "record"), kind, text, rows, sure

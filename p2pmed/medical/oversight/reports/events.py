@@ -6,7 +6,7 @@ Age, pregnancy and whether an illness goes on are the chart's, as of the day of 
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from datetime import date
+from datetime import date, timedelta
 from functools import lru_cache
 from types import MappingProxyType
 from typing import Final
@@ -216,7 +216,7 @@ class History:
         yield from self._tests(done)
         yield from self._referrals(period)
         died = [day.toordinal() for day in fhir_date_range(self.person.died) or ()]
-        if died and all(map(period.has, died)):
+        if died and self.person.is_death_ours and all(map(period.has, died)):
             yield Event(count="deaths", day=sum(died) // 2)
 
     def _tests(self, done: Sequence[ReportFact]) -> Iterator[Event]:
@@ -466,23 +466,37 @@ class History:
                 yield Event(count="doses", day=fact.day, fact=fact, marks=marks, codes=(code,))
 
     def cohort(self, period: Period, codes: Sequence[str], count: str) -> Iterator[Event]:
-        """Who was registered here with an illness in an earlier period, by the last pressure."""
+        """Who was registered here with an illness in an earlier period, by the last pressure.
+
+        A pressure counts wherever it was taken. Whoever has died by the period's end does not.
+        """
         ill = (each for each in self.illnesses() if each.here and each.mark != "suspected")
         first = next((each for each in ill if has_illness(codes, each.codes)), None)
-        if first is None:
+        if first is None or self._is_dead_by(period.last):
             return
         registered, since = cohort_days(period, count)
         if not registered.has(first.day):
             return
-        done = [e for e in self.facts if e.here and since <= e.day <= period.last.toordinal()]
-        last = {each.what: each for each in done}
+        last = self._last_contacts(since, period.last.toordinal())
         upper, lower = last.get("upper"), last.get("lower")
         mark = "unmeasured" if last.keys() & {"visit", "upper", "lower"} else "absent"
         if upper and lower and upper.day == lower.day:
             is_under = upper.numbers[0] < CONTROLLED[0] and lower.numbers[0] < CONTROLLED[1]
             mark = "controlled" if is_under else "uncontrolled"
-        fact = upper or last.get("visit") or first
+        fact = (upper if upper and upper.here else None) or last.get("visit") or first
         yield Event(count=count, day=fact.day, fact=fact, marks=(mark,), codes=first.codes)
+
+    def _is_dead_by(self, day: date) -> bool:
+        """A death without a date has happened at the latest when it was recorded."""
+        if died := fhir_date_range(self.person.died):
+            return died[0] <= day
+        recorded = DAY_ZERO + timedelta(days=self.person.death_ms // DAY_MS)
+        return bool(self.person.died) and recorded <= day
+
+    def _last_contacts(self, first: int, last: int) -> dict[str, ReportFact]:
+        """By kind, the last fact of these days: this facility's, and anybody's blood pressure."""
+        within = (each for each in self.facts if first <= each.day <= last)
+        return {e.what: e for e in within if e.here or e.what in ("upper", "lower")}
 
 
 @lru_cache(maxsize=16)

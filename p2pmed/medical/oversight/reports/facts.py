@@ -150,6 +150,10 @@ class Person(Redacted, kw_only=True):
     gender: str = ""
     village: str = ""
     died: str = ""
+    death_ms: int = 0
+    """When the death was first recorded."""
+    is_death_ours: bool = True
+    """Whether that was at this facility. The county counts a death once, where it was recorded."""
 
 
 def ordinal(text: str) -> int:
@@ -465,18 +469,22 @@ def _transfers(record: OpenedRecord) -> Iterator[ReportFact]:
         )
 
 
+def _person_row(record: OpenedRecord) -> Row:
+    person = person_in(record.patient, record.raw)
+    if record.death_ms:
+        person = replace(person, death_ms=record.death_ms, is_death_ours=record.is_death_ours)
+    days = fhir_date_range(person.died)
+    first, last = (day.toordinal() for day in days or (date.min, date.min))
+    is_undated = person.died and person.is_death_ours and not days
+    undated_ms = max(record.corrected_ms, record.death_ms) if is_undated else None
+    packed = msgspec.msgpack.encode(person)
+    return "report_person", first, last, undated_ms, born_on(person), packed
+
+
 def _rows(record: OpenedRecord) -> Iterator[Row]:
     yield from _coding_rows(record)
     if record.type == "Patient":
-        person = person_in(record.patient, record.raw)
-        first, last = (
-            day.toordinal() for day in fhir_date_range(person.died) or (date.min, date.min)
-        )
-        undated_ms = (
-            record.corrected_ms if person.died and not fhir_date_range(person.died) else None
-        )
-        born = born_on(person)
-        yield "report_person", first, last, undated_ms, born, msgspec.msgpack.encode(person)
+        yield _person_row(record)
     facts = [*facts_in(record), *_transfers(record)]
     visit = next((each.visit for each in facts if each.visit), "")
     if visit and any(each.what == "illness" for each in facts):
@@ -509,7 +517,7 @@ def _source_rows(record: OpenedRecord, facts: list[ReportFact]) -> Iterator[Row]
 
 REPORT_FACTS_VIEW: Final = View(
     name="reports",
-    version=27,
+    version=28,
     tables={
         "report_person": "died INT, died_by INT, undated_ms INT, born INT, who BLOB",
         "report_fact": "day INT, here INT, written_ms INT, found TEXT, fact BLOB",

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from datetime import date
 from functools import partial
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final, Protocol
 
 import msgspec
@@ -16,7 +17,7 @@ from p2pmed.functions.purposes import reads_to
 from p2pmed.functions.views import OpenedRecord
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.prescriptions import prescribed_here
-from p2pmed.medical.care.referrals import ANSWERS, REFERRALS_VIEW
+from p2pmed.medical.care.referrals import REFERRALS_VIEW
 from p2pmed.medical.catalogue import (
     PROBLEM_KINDS,
     ConceptCatalogue,
@@ -44,13 +45,10 @@ from p2pmed.medical.oversight.reports.facts import (
     ReportFact,
     facts_in,
     found_in,
-    person_in,
 )
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
 from p2pmed.medical.patient.chart import age_of, visit_before
-from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.access.lent_records import LATE_DAYS
 from p2pmed.medical.record.access.refiled_categories import finished_ms
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.records import record_row
@@ -107,8 +105,6 @@ async def not_counted(
     # A closed record's own day is sealed, so any later one may be a late entry for the period.
     closed = node.views.closed(REPORT_FACTS_VIEW, since_ms=since, ours=True)
     left_out = [fact async for _, fact in uncounted(node, period, illness) if not fact.is_unclear]
-    answers = await returned_uncoded(node, _written_for(node, period))
-    returned = [fact for _, fact in answers if fact.here and period.has(fact.day)]
     return NotCounted(
         imported=sum(each.is_imported for each in left_out),
         undiagnosed=sum(not each.is_imported and not each.is_closed for each in left_out),
@@ -116,7 +112,7 @@ async def not_counted(
         undated=undated,
         unread=unread,
         phones=out + waiting,
-        uncoded=sum(uncoded(node, period).values()) + len(returned),
+        uncoded=sum(uncoded(node, period).values()),
     )
 
 
@@ -132,8 +128,7 @@ async def uncounted(
     people: dict[bytes, list[ReportFact]] = {
         who: [] for (who,) in node.views.query(REPORT_FACTS_VIEW, sql, requested)
     }
-    returned = await _returned(node, period)
-    async for history in _histories(node, _joined(people, returned), ()):
+    async for history in _histories(node, people, ()):
         for fact in history.uncounted(period, illness):
             yield history.person, fact
 
@@ -149,55 +144,6 @@ def who_of(node: Records, patients: Sequence[bytes]) -> SexAndAge:
         age = age_of(person.birth, day)
         found.append(SexAndAge(person.gender, max(0, age.youngest - 12), age.oldest))
     return SexAndAge.any_of(found)
-
-
-def _written_for(node: Records, period: Period) -> tuple[int, int]:
-    """From when until when answers about a period's care are written."""
-    return _begins_ms(node, period, 0), _begins_ms(node, period, 1) + (LATE_DAYS + 1) * DAY_MS
-
-
-def _answered(node: Records, span: tuple[int, int]) -> list[bytes]:
-    """The patients about whom this facility wrote under a referral's key between two moments."""
-    sql = "SELECT DISTINCT patient, author FROM referral_answer WHERE written_ms BETWEEN ? AND ?"
-    rows = node.views.query(ANSWERS, sql, span)
-    return list(dict.fromkeys(who for who, author in rows if clinic_of(node.desk).is_own(author)))
-
-
-async def returned_uncoded(node: Records, span: tuple[int, int]) -> list[tuple[bytes, ReportFact]]:
-    """The words that wait to be coded in the answers about ``_answered``, with their patients."""
-    found = []
-    for patient in _answered(node, span):
-        facts = await node.hooks.returned_facts(patient)
-        diagnosed = {each.visit for each in facts if each.what == "illness"} - {""}
-        visit_of = {each.record: each.visit for each in facts if each.visit}
-        found += [
-            (patient, each)
-            for each in facts
-            if each.what == "uncoded"
-            if each.mark != "reason" or visit_of.get(each.record) not in diagnosed
-        ]
-    return found
-
-
-async def _returned(node: Records, period: Period) -> dict[bytes, list[ReportFact]]:
-    """By person, the diagnoses and tests that this facility wrote under a referral's key.
-
-    No view has them. They are opened for patients with such an entry since the period began.
-    """
-    found: dict[bytes, list[ReportFact]] = {}
-    for patient in _answered(node, _written_for(node, period)):
-        known = node.views.query(
-            REPORT_FACTS_VIEW, "SELECT person FROM registration WHERE patient = ?", (patient,)
-        )
-        facts = [e for e in await node.hooks.returned_facts(patient) if e.what != "uncoded"]
-        found.setdefault(known[0][0] if known else patient, []).extend(facts)
-    return {person: facts for person, facts in found.items() if facts}
-
-
-def _joined(
-    people: dict[bytes, list[ReportFact]], more: dict[bytes, list[ReportFact]]
-) -> dict[bytes, list[ReportFact]]:
-    return people | {person: [*people.get(person, ()), *facts] for person, facts in more.items()}
 
 
 def uncoded(
@@ -319,7 +265,7 @@ async def histories(
             REPORT_FACTS_VIEW, "SELECT person FROM registration WHERE patient = ?", (patient,)
         )
         people.setdefault(found[0][0] if found else patient, []).append(fact)
-    async for history in _histories(node, _joined(people, await _returned(node, period)), lines):
+    async for history in _histories(node, people, lines):
         yield history
 
 
@@ -342,8 +288,7 @@ async def histories_with(
     people = [who for found in wanted for (who,) in query(REPORT_FACTS_VIEW, sql, (found, *days))]
     again = _reread(node, node.codes.catalogue(), _IN_DAYS, days)
     people += (who for who, fact in again if fits(found_in(fact)))
-    some = _joined({person: [] for person in people}, await _returned(node, period))
-    async for history in _histories(node, some, lines):
+    async for history in _histories(node, {person: [] for person in people}, lines):
         yield history
 
 
@@ -363,8 +308,7 @@ async def _histories(
         facts = [each for each in facts if not _is_taken_back(node, each.stands_for)]
         facts = [*map(partial(_as_first_saved, node), facts)]
         facts = _as_made_up(node, person, facts) if node.is_practice else facts
-        who = await _who(node, person)
-        yield History(who, facts, lines, catalogue, tables)
+        yield History(person_of(node, person), facts, lines, catalogue, tables)
         if number % AT_ONCE == 0:
             await yield_to_loop()
 
@@ -395,18 +339,6 @@ def _as_made_up(node: Records, person: bytes, facts: list[ReportFact]) -> list[R
         replace(e, written_ms=e.at, saved_ms=0) if e.what == "visit" and 0 < e.at < since else e
         for e in facts
     ]
-
-
-async def _who(node: Records, person: bytes) -> Person:
-    """As ``person_of``, and with details that only an open referral lends: no view has those."""
-    known = person_of(node, person)
-    if known.name or not node.opener.lent_records.received(known.patient):
-        return known
-    history = node.people.versions(known.patient)
-    with reads_to("select"):
-        async with node.reader.reading(entry for _, entry in history):
-            raw = await node.people.brief(history)
-    return person_in(known.patient, raw) if raw else known
 
 
 def _followed(node: ReportsContext, period: Period, lines: Sequence[Line]) -> Iterator[bytes]:
@@ -442,7 +374,15 @@ def _one(known: list[Person], patient: bytes) -> Person:
         return Person(patient=patient)
     birth, died = (max((getattr(e, name) for e in known), key=len) for name in ("birth", "died"))
     sexes = {each.gender for each in known if each.gender in ("female", "male")}
-    return replace(known[0], birth=birth, died=died, gender=sexes.pop() if len(sexes) == 1 else "")
+    first = min((each for each in known if each.died), key=attrgetter("death_ms"), default=known[0])
+    return replace(
+        known[0],
+        birth=birth,
+        died=died,
+        death_ms=first.death_ms,
+        is_death_ours=first.is_death_ours,
+        gender=sexes.pop() if len(sexes) == 1 else "",
+    )
 
 
 def _referrals(node: Records, period: Period) -> Iterator[tuple[bytes, ReportFact]]:

@@ -1,6 +1,6 @@
 """The hook ``with_first_diagnosis``: a referred case counts once, where it was found first.
 
-No view has what a referral lends to its receiver, or brings back to its sender. So a facility's
+What a referral lends to its receiver closes again when it ends. So a facility's
 own diagnosis stores the day of the other side's earlier one, and ``facts.py`` reads it back.
 """
 

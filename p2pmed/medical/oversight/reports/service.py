@@ -71,7 +71,6 @@ from p2pmed.medical.oversight.reports.definitions import (
 )
 from p2pmed.medical.oversight.reports.facts import REPORT_FACTS_VIEW
 from p2pmed.medical.oversight.reports.periods import Period, period_named, period_on
-from p2pmed.medical.oversight.reports.returned_cases import Returned
 from p2pmed.medical.oversight.reports.revisions import counting_reports
 from p2pmed.medical.oversight.reports.rules import READERS_MAX, ReportDefine
 from p2pmed.medical.oversight.reports.sealed_sums import (
@@ -127,7 +126,6 @@ class Reports:
         self._node = node
         self._signing = asyncio.Lock()
         self._coding = Coding(node)
-        self.returned = Returned(node)
 
     uncoded = delegate("_coding", Coding.uncoded)
     count_uncoded = delegate("_coding", Coding.count_uncoded)

@@ -58,6 +58,7 @@ if TYPE_CHECKING:  # what other functions may import
         warning_apart,
         without_reasons,
     )
+    from p2pmed.medical.patient.chart.death_entry import death_source, other_place
     from p2pmed.medical.patient.chart.earlier.guessed_origins import (
         KINDS_OF_A_PLAN,
         is_prescribed_at,
@@ -271,6 +272,7 @@ __all__ = [
     "chart_origins",
     "complaint_entry",
     "could_be_pregnant",
+    "death_source",
     "diagnoses_in",
     "dosages_of",
     "event_texts",
@@ -310,6 +312,7 @@ __all__ = [
     "open_illnesses",
     "ordered_days",
     "orders_of",
+    "other_place",
     "passed_in",
     "pregnancy_by",
     "pregnancy_clues_in",

@@ -73,6 +73,8 @@ class PatientChart(NotedAnswer, Redacted, kw_only=True):
     """A FHIR date, ``yes``, or empty."""
     death: ChartFact
     """Whether the patient is known to have died, and from which records."""
+    death_recorded_at: str = ""
+    """The place that recorded the death, if that is another facility."""
     pregnancy: ChartFact
     """Whether the patient is known to be pregnant, and from which records."""
     weeks: int | None

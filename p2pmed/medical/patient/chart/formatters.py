@@ -15,6 +15,14 @@ CLOSED_MEDICINES: Final = say(
 )
 
 
+def _age_or_death(answer: Mapping[str, Any]) -> list[str]:
+    """Her age while she lives; afterwards, which other facility has recorded her death."""
+    if not answer["died"]:
+        return [say("age: {0}", _age(*answer["age"]) if answer["age"] else say("not known"))]
+    place = answer.get("death_recorded_at")
+    return [say("The death was recorded at {0}.", place)] if place else []
+
+
 def chart(answer: Mapping[str, Any]) -> list[str]:
     """Who it is, and fact by fact what is known."""
     is_partial = any(map(answer.get, ("missing", "awaited", "earlier_namesakes")))
@@ -28,8 +36,7 @@ def chart(answer: Mapping[str, Any]) -> list[str]:
         ", ", filter(None, (join_sentences(" ", filter(None, who)), outdated(answer)))
     )
     lines = [say("This record was erased") if answer["erased"] else first]
-    if not answer["died"]:
-        lines.append(say("age: {0}", _age(*answer["age"]) if answer["age"] else say("not known")))
+    lines += _age_or_death(answer)
     if answer["weeks_after"] is not None:
         lines.append(say("completed weeks since the pregnancy ended: {0}", answer["weeks_after"]))
     if answer["pregnancy"]["state"] != "none":

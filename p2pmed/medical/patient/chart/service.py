@@ -19,6 +19,7 @@ from p2pmed.functions.roles import CARE, DISPENSING_ROLES
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.functions.wide_parameters import IdOrHex
 from p2pmed.ledger.state import Readable
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.catalogue import ConceptCatalogue
 from p2pmed.medical.catalogue.medicines import MedicineCodes
 from p2pmed.medical.clinic_time import clinic_today
@@ -52,6 +53,7 @@ from p2pmed.medical.patient.chart.answers import (
     PatientChart,
 )
 from p2pmed.medical.patient.chart.appointments import APPOINTMENT, ENDS_PREGNANCY, Writing
+from p2pmed.medical.patient.chart.death_entry import death_source, other_place
 from p2pmed.medical.patient.chart.medicines import bars, dose_text, product_of, with_other_parts
 from p2pmed.medical.patient.chart.questions import ChartQuestions
 from p2pmed.medical.patient.chart.quoted_entries import with_quoted
@@ -182,6 +184,14 @@ class OpenedChart(Redacted, kw_only=True):
             and not (each.kind == "Task" and TimelineMark.FROM_LEAVER in each.marks)
         )
         return [(record, members[record]) for record in current if record in members]
+
+
+def _death_records(registered: Iterable[TimelineItem], source: Entry | None) -> tuple[bytes, ...]:
+    """The versions of her details, and the answer to a referral that records her death."""
+    records = [each.id for each in registered]
+    if source is not None and source.id not in records:
+        records.append(source.id)
+    return tuple(records)
 
 
 class Charts:
@@ -334,11 +344,12 @@ class Charts:
         node, raws = self._node, {each.id: each.resource for each in items}
         await node.codes.current()
         details = {
-            name: await node.people.assembled(name, raws, brief=True) or b"{}"
+            name: await node.people.assembled(name, raws, brief=True)
             for name in linked_pseudonyms(node.state(), patient)
         }
-        died = max((describe_person(each)["died"] for each in details.values()), key=len)
-        return await self._opened(patient, items, details[patient], died)
+        known = [e or await node.people.with_reported_death(n, None) for n, e in details.items()]
+        died = max((describe_person(each or b"{}")["died"] for each in known), key=len)
+        return await self._opened(patient, items, details[patient] or b"{}", died)
 
     async def _opened(
         self, patient: bytes, items: Sequence[TimelineItem], registration: bytes, died: str
@@ -369,6 +380,7 @@ class Charts:
             i for i in opened.items if i.kind == "Patient" and WITHDRAWN_MARKS.isdisjoint(i.marks)
         )
         death = FactState.KNOWN if opened.died else chart.death
+        source = await death_source(self._node, patient, opened.items) if opened.died else None
         shown = PatientChart(
             has_waiting_change=opened.has_waiting_change,
             patient=patient,
@@ -378,7 +390,8 @@ class Charts:
             months=(age.youngest, age.oldest) if age.is_known else None,
             age=None if opened.died else spoken_age(who["birth_date"], day),
             died=opened.died,
-            death=ChartFact(state=death, records=tuple(each.id for each in registered)),
+            death=ChartFact(state=death, records=_death_records(registered, source)),
+            death_recorded_at=other_place(self._node, source),
             pregnancy=ChartFact(state=pregnancy.state, records=pregnancy.records),
             weeks=pregnancy.weeks,
             weeks_after=(day - pregnancy.ended).days // 7 if pregnancy.ended else None,

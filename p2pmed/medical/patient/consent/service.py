@@ -88,6 +88,7 @@ from p2pmed.medical.record.access.ended_access import ended_for_good
 from p2pmed.medical.record.access.exposed_keys import exposed_keys
 from p2pmed.medical.record.access.link_grants import outlived
 from p2pmed.medical.record.access.parties import emergency_key, newest_key
+from p2pmed.medical.record.access.passed_results import card_results, key_note_drafts
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys, opened_by_card
 from p2pmed.medical.record.access.rights import STAFF_CHANGED
 from p2pmed.medical.record.access.visitor_records import ShownCard
@@ -115,6 +116,7 @@ from p2pmed.medical.record.links import Link, linked_pseudonyms
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.medical.record.policy import ORDINARY, Audience
 from p2pmed.medical.record.proofs import signed_message
+from p2pmed.medical.record.referrals import results_of
 from p2pmed.medical.record.scopes import reader_note_key, seal_reader_note
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.successors import acts_as_device
@@ -639,7 +641,24 @@ class Consent:
                 with contextlib.suppress(Invalid, Denied, NotFound):  # it has a card of its own
                     await self._grant_a_day(other, card, chosen, shown_ms)
         await visitor_records.refresh(self._node, patient)  # her open keys name her prescriptions
+        for each in linked_pseudonyms(self._node.state(), patient):
+            await self._open_results(each, card, chosen)
         return receipt
+
+    async def _open_results(
+        self, patient: bytes, card: UnlockedKeys, chosen: set[Category]
+    ) -> None:
+        """Let the day's grant open what hospitals wrote under her referrals, in its categories."""
+        node, drafts = self._node, list[Draft]()
+        if not results_of(node.state(), patient):
+            return
+        # A linked registration may have a card of its own.
+        with contextlib.suppress(Invalid, Denied, NotFound), opened_by_card(node, patient, card):
+            found = await card_results(node, patient, chosen)
+            for category, results in found.items():
+                drafts += key_note_drafts(node, patient, category, results)
+        if drafts:
+            await node.submit_drafts(drafts)
 
     async def _grant_a_day(
         self, patient: bytes, card: UnlockedKeys, chosen: set[Category], shown_ms: int

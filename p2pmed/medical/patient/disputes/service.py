@@ -27,9 +27,15 @@ from p2pmed.medical.fhir.secrecy import restricted_category_of
 from p2pmed.medical.patient.disputes.answers import DisputeRow as Row
 from p2pmed.medical.patient.disputes.answers import DisputesFound, Raised
 from p2pmed.medical.patient.disputes.formatters import listed
+from p2pmed.medical.patient.disputes.under_referrals import (
+    is_disputable_result,
+    open_words,
+    seal_words,
+)
 from p2pmed.medical.record.access.patient_keys import UnlockedKeys, opened_by_card
 from p2pmed.medical.record.access.record_category import decide_entry_category
 from p2pmed.medical.record.access.refiled_categories import current_category
+from p2pmed.medical.record.access.returned_records import returned_entry
 from p2pmed.medical.record.decided_entries import DecidedEntry, categorised_contents
 from p2pmed.medical.record.dispute_rows import DISPUTES, DisputeRow, dispute_row, disputes_of
 from p2pmed.medical.record.disputes import (
@@ -170,7 +176,8 @@ class Disputes:
         """
         await self._node.catch_up()
         row = record_row(self._node.state(), record)
-        if row is None or row.subject != by.patient:
+        is_hers = row is not None and row.subject == by.patient
+        if not is_hers and not is_disputable_result(self._node, by.patient, record):
             raise NotFound(
                 "no such record of this patient is known here", hint="see `patient timeline`"
             )
@@ -178,7 +185,7 @@ class Disputes:
             decided = await decide_entry_category(
                 self._node, by.patient, words, typed=restricted_category_of
             )
-            sealed = self._sealed(by.patient, record, decided)
+            sealed = await self._sealed(by.patient, record, decided)
         body = RecordDispute(record=record, sealed=sealed, under=by.under, proof=b"")
         message = signed_message("dispute", self._node.network, by.patient, body.words)
         body = msgspec.structs.replace(body, proof=by.secrets.sign(message))
@@ -198,7 +205,7 @@ class Disputes:
         decided = await decide_entry_category(
             self._node, patient, words, typed=restricted_category_of
         )
-        sealed = self._sealed(patient, row.record, decided, dispute)
+        sealed = await self._sealed(patient, row.record, decided, dispute)
         body = DisputeAnswer(dispute=dispute, sealed=sealed)
         refs = self._node.consent.refs(patient, row.record, dispute)
         draft = Draft(body=body, subject=patient, refs=refs)
@@ -236,6 +243,9 @@ class Disputes:
         entries = [entry for name in names if (entry := self._node.find(name)) is not None]
         opened = await self._node.reader.read(entries)
         said = {name: read_words(e.resource) for name, e in opened.items() if e.type == WORDS_TYPE}
+        for patient, dispute, row in rows:
+            if returned_entry(self._node, row.record):
+                said |= await open_words(self._node, patient, row.record, (dispute, row.answer))
         found = [item for each in rows if (item := self._item(*each, said)) is not None]
         return sorted(found, key=lambda item: (item.raised_ms, item.id))
 
@@ -262,13 +272,15 @@ class Disputes:
 
     # --- sealing and opening ----------------------------------------------------------------
 
-    def _sealed(
+    async def _sealed(
         self, patient: bytes, record: bytes, decided: DecidedEntry[str], dispute: bytes = b""
     ) -> SealedContent:
         """Words under the current key of the record's category, unless they name a secret; and as
         closed as the record's later versions, and the ``dispute`` that they answer.
         """
         words = categorised_contents(decided)
+        if result := returned_entry(self._node, record):
+            return await seal_words(self._node, result, decided)
         ring = self._node.opener.ring(patient)
         entry = self._node.find(record)
         body: Any = self._node.body(entry) if entry else None
@@ -290,4 +302,6 @@ class Disputes:
 
     def _was_closed(self, record: Entry) -> bool:
         """Whether the record was closed to this device since: what was said of it is, too."""
+        if returned_entry(self._node, record.id):  # ``open_words`` has looked
+            return False
         return not record.is_blank and self._node.patients._category_of(record) is None

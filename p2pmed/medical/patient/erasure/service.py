@@ -417,7 +417,7 @@ class Erasure:
         undone = [(replace(v, retracted=v.retracted or v.id in chosen), e) for v, e in history]
         staying = [(each, entry) for each, entry in history if each.id not in going]
         async with node.reader.reading(entry for _, entry in history):
-            wanted, left = await people.whole(undone), await people.whole(staying)
+            wanted, left = await people.as_written(undone), await people.as_written(staying)
         if wanted and left and canonical_json(wanted) != canonical_json(left):
             last = [each.id for each, _ in staying if not each.retracted][-1]
             verdict = (await node.patients.amend(last, wanted, reason="corrected")).verdict

@@ -40,7 +40,6 @@ if TYPE_CHECKING:  # what other functions may import
     from p2pmed.medical.patient.importing.mentions import own_name
     from p2pmed.medical.patient.importing.merged_people import UnclearIdentity
     from p2pmed.medical.patient.importing.own_system import (
-        CASES,
         from_own_system,
         is_from_own_system,
     )
@@ -81,14 +80,12 @@ if TYPE_CHECKING:  # what other functions may import
         Said,
         WayBack,
         Withdrawals,
-        death_finding,
         lacks_keys,
         lasting_id,
         self_contained,
     )
 
 __all__ = [
-    "CASES",
     "FILE_TYPE",
     "IMPORTED",
     "JOURNAL",
@@ -122,7 +119,6 @@ __all__ = [
     "check_days",
     "check_entries",
     "check_record",
-    "death_finding",
     "directory",
     "divided",
     "erase",

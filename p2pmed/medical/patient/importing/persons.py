@@ -327,7 +327,7 @@ class Persons:
         entries = [entry for _, entry in history]
         with reads_to("select"):
             async with self._node.reader.reading(entries):
-                raw = await self._node.people.whole(history)
+                raw = await self._node.people.as_written(history)
         return await in_thread_if_large(len(raw), json_of, raw) if raw else None
 
     async def _is_said(self, patient: bytes, raw: bytes) -> bool:

@@ -44,6 +44,7 @@ from p2pmed.medical.patient.importing.journal import (
 )
 from p2pmed.medical.record.access.record_category import decide_categories, record_sealer
 from p2pmed.medical.record.access.refiled_categories import as_refiled
+from p2pmed.medical.record.access.reported_deaths import death_finding, recorded_death
 from p2pmed.medical.record.access.returned_records import (
     CORRECTED,
     referral_for_return,
@@ -55,7 +56,6 @@ from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.records import all_record_versions, record_row
 from p2pmed.medical.record.retractions import amendment, retraction, sealed_ahead
 from p2pmed.medical.record.subject import led_to as about
-from p2pmed.medical.record.typed.fields import without_empty
 from p2pmed.sentences import say
 from p2pmed.values import Redacted, replace
 
@@ -404,7 +404,7 @@ class WayBack:
             drafts = amendment(
                 node, old, resource, patient, reason=CORRECTED, before=at, sealed=new
             )
-        elif referral := referral_for_return(node, patient, resource.category):
+        elif referral := self._referral_for(patient, resource):
             ahead = await sealed_result(node, patient, referral, resource)
             drafts = result_drafts(node, patient, referral, resource, before=at, ahead=ahead)
         else:
@@ -416,6 +416,12 @@ class WayBack:
             local=lambda ids: [*along.rows, *self.rows(said, ids[-1], first), *noted(ids[-1])],
         )
         return receipts[-1]
+
+    def _referral_for(self, patient: bytes, resource: Resource) -> bytes:
+        """The referral that takes a new resource back. A death counts only from there."""
+        if recorded_death(resource.raw):
+            return self._node.opener.lent_records.way_back(patient)
+        return referral_for_return(self._node, patient, resource.category)
 
     async def announce_death(self, patient: bytes, person: bytes) -> Receipt | None:
         """Write it as a finding if the FHIR Patient ``person``, which is not kept, tells a death.
@@ -449,14 +455,6 @@ class WayBack:
 
     def _head(self, patient: bytes, kind: str, first: bytes) -> bytes:
         return self._journal.sent_row(patient, b"head", kind.encode(), first)
-
-
-def death_finding(moment: str) -> dict[str, Any]:
-    """The Observation, without its subject, by which a village learns of a death."""
-    code = {"coding": [{"system": "http://snomed.info/sct", "code": "419099009"}], "text": "Died"}
-    return without_empty(
-        resourceType="Observation", status="final", code=code, effectiveDateTime=moment
-    )
 
 
 def _numbers_of(document: Mapping[str, Any], also: Sequence[Any]) -> list[dict[str, Any]]:

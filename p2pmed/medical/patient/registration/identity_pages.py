@@ -79,6 +79,7 @@ async def _save(
             raise Conflict(
                 "you have not changed any of the details", hint="correct a field, then save"
             )
+        is_alive = change.get("died") == ""
         raw = await site.node.people.known(person.patient) or b"{}"
         correct = partial(_corrected, site, raw, change, renamed="renamed" in form)
         before = await open_secrets(raw)
@@ -91,7 +92,9 @@ async def _save(
             new = [each for each in secrets if each not in before]
             return _form(site, request, person, fields, secrets=new, left_open=left_open)
         reason = "renamed" if "renamed" in form else "corrected"
-        await site.node.patients._correct(person.patient, raw, reason=reason, leave_open=left_open)
+        await site.node.patients._correct(
+            person.patient, raw, reason=reason, leave_open=left_open, is_alive=is_alive
+        )
     except (*INPUT_ERRORS, Denied) as error:
         about = field_and_fault(error)[0] or error.field
         field = next((name for what, name in ABOUT.items() if what in about), "")

@@ -69,6 +69,11 @@ from p2pmed.medical.patient.registration.given_records import (
 from p2pmed.medical.patient.registration.given_records import new_person as new_person
 from p2pmed.medical.patient.registration.order_roles import require_role_for_orders
 from p2pmed.medical.patient.registration.record_follower import Followed, Follower
+from p2pmed.medical.patient.registration.referred_deaths import (
+    death_alone,
+    record_death,
+    referral_for_death,
+)
 from p2pmed.medical.patient.registration.secret_details import SecretDetails, moved_texts
 from p2pmed.medical.patient.registration.typed_person import (
     Typed,
@@ -358,6 +363,7 @@ class Registration:
         *,
         reason: str = "corrected",
         leave_open: OneOrMore[str] = (),
+        is_alive: bool = False,
         **sure: Unpack[Sure],
     ) -> Receipt:
         """Correct a patient's details; lists, search, duplicates and summaries follow at once.
@@ -369,8 +375,12 @@ class Registration:
         ``NotFound`` or ``Conflict`` if nothing would change or the mesh's rules are older than
         corrections. New details that name a secret move into restricted notes, but for
         the texts in ``leave_open``; with ``change=None``, those that are open so far do.
+        ``is_alive``, like an empty ``died``, contradicts a death recorded under a referral.
         """
-        return (await self._write_correction(patient, change, reason, leave_open, sure))[0]
+        written = await self._write_correction(
+            patient, change, reason, leave_open, sure, is_alive=is_alive
+        )
+        return written[0]
 
     async def _write_correction(
         self,
@@ -379,6 +389,8 @@ class Registration:
         reason: str,
         leave_open: Collection[str],
         sure: Sure,
+        *,
+        is_alive: bool = False,
     ) -> tuple[Receipt, bytes, tuple[str, ...]]:
         """As ``correct``; also returns the details that now hold, and the texts that moved."""
         people = self._node.people
@@ -389,8 +401,30 @@ class Registration:
                 hint="node.patients.register(...) does that",
                 code="unknown-patient",
             )
+        if referral_for_death(self._node, patient):
+            died = "" if is_alive and change == known else death_alone(change, known)
+            if died is not None:
+                return *await record_death(self._node, patient, died, known), ()
         if known is None:
             raise lookups.unreadable(self._node, patient)
+        is_alive |= isinstance(change, Correction) and change.died == ""
+        denied = await people.reported_deaths.of(patient) if is_alive else []
+        return await self._amend_details(
+            patient, known, change, reason, leave_open, sure, denied[-1].entry.id if denied else b""
+        )
+
+    async def _amend_details(
+        self,
+        patient: bytes,
+        known: bytes,
+        change: Correction | Demographics | bytes | None,
+        reason: str,
+        leave_open: Collection[str],
+        sure: Sure,
+        denied: bytes,
+    ) -> tuple[Receipt, bytes, tuple[str, ...]]:
+        """Write a new version of the details; it contradicts the reported death ``denied``."""
+        people = self._node.people
         if isinstance(change, Correction):
             raw = await in_thread_if_large(len(known), change.applied, known)
             if has_identity(change, self._node.desk):
@@ -402,18 +436,18 @@ class Registration:
         leave_open = (*leave_open, *(() if change is None else await open_secrets(known)))
         moved = await moved_texts(raw, leave_open)
         rest, notes = await self._secret_details.split(await read_record(raw), patient, leave_open)
-        if await in_thread_if_large(
+        if not denied and await in_thread_if_large(
             len(raw) + len(known), lambda: canonical_json(rest.raw) == canonical_json(known)
         ):
             if noted := await self._secret_details.write_notes(patient, notes):
                 return noted, known, moved
             raise Conflict("nothing to change: this is already saved", code="unchanged")
-        receipt = await self._amend(people.newest(patient), raw, reason, b"", sure, leave_open)
+        receipt = await self._amend(people.newest(patient), raw, reason, denied, sure, leave_open)
         note_saved_so_far(
             say("the corrected details"), say("nothing: the search updates automatically")
         )
         await self._node.search._follow()
-        return receipt, rest.raw, moved
+        return receipt, await people.with_reported_death(patient, rest.raw) or rest.raw, moved
 
     def _addition(self, resource: Resource, patient: bytes) -> list[Draft]:
         """The drafts that add one resource to a patient's record.

@@ -214,7 +214,7 @@ class Islands:
         if not self.is_declined(case):
             return list(results)
         by_size, patient = self._node.desk.by_size, case.envelope.subject
-        kept = [(e, await by_size(len(e.resource), _category_in, e.resource)) for e in results]
+        kept = [(e, await by_size(len(e.resource), category_in, e.resource)) for e in results]
         return [each for each, category in kept if self.escapes_no(patient, each.id, category)]
 
     def escapes_no(self, patient: bytes, entry: bytes, category: Category) -> bool:
@@ -367,7 +367,8 @@ class Islands:
         return entry, body
 
 
-def _category_in(raw: bytes) -> Category:
+def category_in(raw: bytes) -> Category:
+    """The privacy category of a FHIR resource that is encrypted under a case's key."""
     return carried_category(raw) or reread_resource(raw).category
 
 

@@ -19,6 +19,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.opener import parse_record
+from p2pmed.medical.record.access.reported_deaths import ReportedDeaths, with_death
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.links import linked_pseudonyms
@@ -48,6 +49,8 @@ class People:
 
     def __init__(self, node: RecordAccess) -> None:
         self._node = node
+        self.reported_deaths = ReportedDeaths(node)
+        """Internal: the deaths that hospitals have recorded under referrals."""
 
     # --- what there is ------------------------------------------------------------------------
 
@@ -134,13 +137,33 @@ class People:
         """
         return put_together((each, self._opened(entry)) for each, entry in history)
 
-    async def whole(self, history: Life) -> bytes | None:
+    async def as_written(self, history: Life) -> bytes | None:
         """As ``read``, but long details are decrypted and parsed in a thread."""
         return await self._made(history, put_together)
 
+    async def whole(self, history: Life) -> bytes | None:
+        """As ``as_written``, with a death that was recorded under a referral."""
+        return await self._as_now(history, await self.as_written(history))
+
     async def brief(self, history: Life) -> bytes | None:
         """As ``whole``, without long photographs: for lists and charts, never to be written."""
-        return await self._made(history, _briefly)
+        return await self._as_now(history, await self._made(history, _briefly))
+
+    async def _as_now(self, history: Life, details: bytes | None) -> bytes | None:
+        if details is None:
+            return None
+        return await self.with_reported_death(history[0][1].envelope.subject, details)
+
+    async def with_reported_death(self, patient: bytes, details: bytes | None) -> bytes | None:
+        """Internal: add a death that was recorded under a referral to a patient's ``details``.
+
+        Where those are closed, a facility still knows of the death that it has recorded itself.
+        """
+        deaths = await self.reported_deaths.of(patient, only_own=details is None)
+        if not deaths:
+            return details
+        died = max((each.died for each in deaths), key=len)
+        return await in_thread_if_large(len(details or b""), with_death, details, died)
 
     async def _made(self, history: Life, make: Callable[[Opened], bytes | None]) -> bytes | None:
         async with self._node.opener.ahead(entry for _, entry in history):
@@ -157,7 +180,7 @@ class People:
         """Write the audit entry, then return the patient's details as ``read`` does."""
         history = self.versions(patient)
         async with self._node.reader.reading(entry for _, entry in history):
-            return await self.whole(history)
+            return await self.as_written(history)
 
     @reads_to("show")
     async def details(self, patient: bytes) -> bytes | None:
@@ -174,9 +197,9 @@ class People:
         from p2pmed.medical.fhir.display.stored_summary import describe_person
 
         raw = await self.details(patient)
-        if linked_pseudonyms(self._node.state(), patient) != (patient,):
+        if raw is None or linked_pseudonyms(self._node.state(), patient) != (patient,):
             return raw, await self.died(patient)
-        return raw, describe_person(raw or b"{}")["died"]
+        return raw, describe_person(raw)["died"]
 
     @reads_to("list")
     async def listed(self, patients: Iterable[bytes]) -> dict[bytes, bytes | None]:
@@ -218,9 +241,13 @@ class People:
             with reads_to("list" if unnamed else "show"):
                 async with node.reader.reading(entries_of_histories(some)):
                     for one, history in some.items():
-                        reported[one] = describe_person(await self.brief(history) or b"{}")["died"]
+                        reported[one] = describe_person(await self._or_death(one, history))["died"]
         found = ((each, max((reported[e] for e in some), key=len)) for each, some in linked.items())
         return {each: died for each, died in found if died}
+
+    async def _or_death(self, patient: bytes, history: Life) -> bytes:
+        """A patient's ``brief`` details; if they are closed, only a death recorded here."""
+        return await self.brief(history) or await self.with_reported_death(patient, None) or b"{}"
 
     @reads_to("show")
     async def ever(self, patient: bytes) -> list[dict[str, Any]]:
@@ -271,10 +298,14 @@ class People:
     async def assembled(
         self, patient: bytes, opened: Mapping[bytes, bytes | None], *, brief: bool = False
     ) -> bytes | None:
-        """As ``whole`` or ``brief``, from records by their ids that the caller has ``opened``."""
+        """As ``whole`` or ``brief``, from records by their ids that the caller has ``opened``.
+
+        It has a death that was recorded under a referral, so it is never to be written.
+        """
         versions = [(each, opened.get(each.id)) for each, _ in self.versions(patient)]
         size = sum(len(raw or b"") for _, raw in versions)
-        return await in_thread_if_large(size, _briefly if brief else put_together, versions)
+        made = await in_thread_if_large(size, _briefly if brief else put_together, versions)
+        return await self.with_reported_death(patient, made) if made else None
 
     def _opened(self, entry: Entry) -> bytes | None:
         found = lookups.decrypted(self._node, entry)

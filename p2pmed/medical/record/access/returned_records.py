@@ -31,7 +31,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.context import Records
+    from p2pmed.medical.access_context import RecordAccess
 
 RESULT_RETURN_TYPE: Final = "result.return"
 WITHDRAWAL: Final = "p2pmed/withdrawal"
@@ -43,13 +43,13 @@ _Pairs: TypeAlias = Iterator[tuple[bytes, bytes]]
 NULLIFY: Final = {"system": HL7_CODE_SYSTEMS + "v3-DataOperation", "code": "NULLIFY"}
 
 
-def returned_entry(node: Records, record: bytes) -> Entry | None:
+def returned_entry(node: RecordAccess, record: bytes) -> Entry | None:
     """The transaction ``record``, if it went back with a referral."""
     entry = node.find(record) if record else None
     return entry if entry is not None and entry.kind == RESULT_RETURN_TYPE else None
 
 
-def referral_for_return(node: Records, patient: bytes, category: Category) -> bytes:
+def referral_for_return(node: RecordAccess, patient: bytes, category: Category) -> bytes:
     """The referral whose key seals a record because this device lacks its category's, or empty."""
     if referral := node.opener.lent_records.way_back(patient):
         try:
@@ -60,31 +60,32 @@ def referral_for_return(node: Records, patient: bytes, category: Category) -> by
 
 
 def result_drafts(
-    node: Records,
+    node: RecordAccess,
     patient: bytes,
     referral: bytes,
     resource: Resource,
     *,
     before: int,
     ahead: SealedDraft | None = None,
-    corrects: bytes = b"",
+    names: bytes = b"",
 ) -> list[Draft]:
     """The drafts that send a resource back, with ``before`` others before them in a submission.
 
-    ``ahead`` is the resource, if it is sealed already; it ``corrects`` a retracted record.
+    ``ahead`` is the resource, if it is sealed already; it ``names`` the retracted record that it
+    corrects, or the dispute that it answers.
     """
     seal = _sealing(node, patient, referral, resource)  # the referral may have ended since
     return sealed_drafts(
         ahead or seal(),
         lambda sealed: ResultReturn(referral=referral, sealed=sealed),
         patient=patient,
-        refs=lookups.refs(node, patient, referral, corrects, *lookups.facility_refs(node)),
+        refs=lookups.refs(node, patient, referral, names, *lookups.facility_refs(node)),
         before=before,
     )
 
 
 def _sealing(
-    node: Records, patient: bytes, referral: bytes, resource: Resource
+    node: RecordAccess, patient: bytes, referral: bytes, resource: Resource
 ) -> Callable[[], SealedDraft]:
     key = node.opener.lent_records.case_key(patient, referral)
     if key is None:
@@ -94,19 +95,19 @@ def _sealing(
 
 
 async def sealed_result(
-    node: Records, patient: bytes, referral: bytes, resource: Resource
+    node: RecordAccess, patient: bytes, referral: bytes, resource: Resource
 ) -> SealedDraft:
     """For ``result_drafts``: a result, sealed in a thread if it is long."""
     return await node.desk.by_size(len(resource.raw), _sealing(node, patient, referral, resource))
 
 
-async def sealed_correction(node: Records, result: Entry, resource: Resource) -> SealedDraft:
+async def sealed_correction(node: RecordAccess, result: Entry, resource: Resource) -> SealedDraft:
     """For ``correction``: the new result, sealed in a thread if it is long."""
     return await sealed_result(node, result.envelope.subject, _own_referral(node, result), resource)
 
 
-def withdrawal(node: Records, result: Entry, reason: str) -> Draft:
-    """The draft by which a result should not have been written."""
+def withdrawal(node: RecordAccess, result: Entry, reason: str, answers: bytes = b"") -> Draft:
+    """The draft by which a result should not have been written; it ``answers`` a dispute."""
     raw = fhir_json(
         resourceType="Provenance",
         target=[{"identifier": {"system": RESULT, "value": result.id.hex()}}],
@@ -117,26 +118,29 @@ def withdrawal(node: Records, result: Entry, reason: str) -> Draft:
     )
     referral = _own_referral(node, result)
     note = with_chosen_category(read_resource(raw), Category.GENERAL)  # its reason is public anyway
-    [draft] = result_drafts(node, result.envelope.subject, referral, note, before=0)
+    [draft] = result_drafts(node, result.envelope.subject, referral, note, before=0, names=answers)
     return draft
 
 
 def correction(
-    node: Records,
+    node: RecordAccess,
     result: Entry,
     resource: Resource,
     reason: str,
     *,
     before: int,
     ahead: SealedDraft | None = None,
+    answers: bytes = b"",
 ) -> list[Draft]:
     """The drafts by which ``resource`` takes the place of a result; it is the last."""
     patient, referral = result.envelope.subject, _own_referral(node, result)
     new = result_drafts(node, patient, referral, resource, before=before + 1, ahead=ahead)
-    return [withdrawal(node, result, reason), *new]
+    return [withdrawal(node, result, reason, answers), *new]
 
 
-def following(node: Records, withdrawn: Mapping[bytes, bytes], names: Iterable[bytes]) -> _Pairs:
+def following(
+    node: RecordAccess, withdrawn: Mapping[bytes, bytes], names: Iterable[bytes]
+) -> _Pairs:
     """Those results among ``names`` that come right after a withdrawal in their log, each with
     what that withdrew. ``withdrawn`` has the records by their withdrawals.
     """
@@ -149,7 +153,7 @@ def following(node: Records, withdrawn: Mapping[bytes, bytes], names: Iterable[b
             yield name, old
 
 
-def _own_referral(node: Records, result: Entry) -> bytes:
+def _own_referral(node: RecordAccess, result: Entry) -> bytes:
     body = node.body(result)
     is_own = clinic_of(node.desk).shares_place(result.author)
     if not is_own or not isinstance(body, ResultReturn):
@@ -157,7 +161,7 @@ def _own_referral(node: Records, result: Entry) -> bytes:
     return body.referral
 
 
-def with_withdrawals(node: Records, results: Sequence[Result]) -> list[Result]:
+def with_withdrawals(node: RecordAccess, results: Sequence[Result]) -> list[Result]:
     """The same results, each with what withdrew it."""
     state, authors = node.state(), {each.id.hex(): each.author for each in results}
     notes, ended = set[bytes](), dict[str, Withdrawal]()
@@ -183,7 +187,9 @@ def with_withdrawals(node: Records, results: Sequence[Result]) -> list[Result]:
     ]
 
 
-def _withdrawing(node: Records, note: Result, target: str, reason: str) -> dict[str, Withdrawal]:
+def _withdrawing(
+    node: RecordAccess, note: Result, target: str, reason: str
+) -> dict[str, Withdrawal]:
     """A laptop that has left withdraws nothing."""
     entry = node.find(note.id)
     is_leavers = entry is not None and is_beyond_point(node.state(), entry)

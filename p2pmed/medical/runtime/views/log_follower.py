@@ -7,6 +7,7 @@ what happens                                            what is deleted and queu
 ======================================================  =========================================
 a record is added                                       it is queued
 a record is amended, withdrawn or sealed again          all its versions
+a record is written under a referral                    the patient is queued
 a registration is corrected; something is erased        the patient
 this device's permission changes, begins or ends        the patient
 keys are changed because another reader has left        the patient, within five minutes
@@ -45,6 +46,7 @@ from p2pmed.medical.patient.chart.record_status import CLINICAL_TABLES
 from p2pmed.medical.record.access.closed_places import closed_places, granted_at
 from p2pmed.medical.record.access.grant_times import grant_times
 from p2pmed.medical.record.access.guests import past_days
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.category_changes import REFILE
 from p2pmed.medical.record.consent import EPOCH_KEY_TABLE, READER_LEFT
 from p2pmed.medical.record.keys.fresh_secrets import secret_entries
@@ -52,6 +54,7 @@ from p2pmed.medical.record.keys.lost_keys import granted_to, lost_keys
 from p2pmed.medical.record.links import linked_pseudonyms, links_of
 from p2pmed.medical.record.patients import PATIENT_TABLE, patient_row
 from p2pmed.medical.record.records import all_record_versions, first_record_version, record_row
+from p2pmed.medical.record.referrals import RESULTS
 from p2pmed.medical.record.traits import InViews
 from p2pmed.medical.record.unlinkable_notes import RECORD_NOTE_TYPE
 from p2pmed.medical.runtime.views import chart_sources
@@ -182,6 +185,7 @@ class Follower:
             self._check_places()
             self._check_lost_keys()
             self._check_leavers()
+            self._check_results()
             due = "SELECT patient FROM registration WHERE until <= ? LIMIT ?"
             if ended := self.store.sql.execute(due, (now, STEP)).fetchall():
                 self.reset(patient for (patient,) in ended)
@@ -281,6 +285,12 @@ class Follower:
                 self.reset({each.envelope.subject: None for each in later if self._matters(each)})
         if changed:
             self.store.note(b"leavers", msgspec.msgpack.encode(sorted(now)))
+
+    def _check_results(self) -> None:
+        """Up to 0.10.0 no view was given the records that were written under a referral."""
+        if not self.store.mark(b"results"):
+            self.reset({row.patient: None for _, row in RESULTS.scan(self._node.state())})
+            self.store.note(b"results", b"read")
 
     def _begin_again(self) -> None:
         self.deletions = object()
@@ -391,13 +401,16 @@ class Follower:
         ).fetchone()
         if known is None:  # nothing of the patient is stored
             self._queue(patient)
-        elif entry.kind in VERSIONS:
-            if known[1] or not is_ours(self._node, entry):
-                self._take_version(entry)
-            else:  # seen here for the first time
-                self.reset([patient])
-        else:
+        elif entry.kind not in (*VERSIONS, RESULT_RETURN_TYPE):
             self._take_other(entry, known[0])
+        elif not known[1] and is_ours(self._node, entry):  # seen here for the first time
+            self.reset([patient])
+        elif entry.kind in VERSIONS:
+            self._take_version(entry)
+        else:  # only decrypting it tells whether it withdraws another, or reports her death
+            self.deletions = object()
+            self._refill(patient)
+            self._queue(patient)
 
     def _check_linked(self, patient: bytes) -> None:
         """Reset the other registrations whose permission a no of the same person has changed."""

@@ -5,6 +5,8 @@ emergency or a patient's passphrase. One ``audit.search`` announces a whole batc
 changes while being read stays in the queue. Each stage is done for many patients before the next
 begins, so that its code stays in the processor's caches.
 
+What a hospital wrote under a referral's key is a record like the others: ``referral_records.py``.
+
 A view with ``fill`` reads and inserts for itself, within the batch's announcement. It is given the
 node, the patient, the records that are queued (``None``: all) and a ``pause``, which it must await
 after whatever else it awaits: that stops it if the patient has changed. That of a view ``of_chart``
@@ -33,14 +35,18 @@ from p2pmed.medical.record.access.copies import source_of
 from p2pmed.medical.record.access.people import Life
 from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.access.refiled_categories import finished_ms, original_of, written_ms
+from p2pmed.medical.record.access.returned_records import RESULT_RETURN_TYPE
 from p2pmed.medical.record.erasure_rules import is_erased as is_wholly_erased
 from p2pmed.medical.record.keys.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.person import put_together, versions_of
 from p2pmed.medical.record.records import first_record_version, record_row
+from p2pmed.medical.record.referrals import results_of
 from p2pmed.medical.record.timeline import rival_amendments
 from p2pmed.medical.runtime.views.log_follower import Follower, is_ours, permission
+from p2pmed.medical.runtime.views.referral_records import open_referral_records
 from p2pmed.mesh.departures import is_beyond_point
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.access_context import Viewed
@@ -48,6 +54,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("p2pmed.node")
 
 RECORDS: Final = frozenset({"record.add", "record.amend"})
+_WRITTEN: Final = RECORDS | {RESULT_RETURN_TYPE}
 PATIENTS_MAX: Final = 192
 """In one batch: their keys stay in the opener's cache, beside those of the day's patients."""
 RECORDS_MAX: Final = 1_024
@@ -98,6 +105,8 @@ class _Plan:
     """Of the records whose category this device can tell."""
     source: bytes = b""
     """``OpenedRecord.source``."""
+    death: Entry | None = None
+    """The entry that recorded her death."""
     lacking: bytes = b""
     """The place of an entry of hers that is out of reach."""
 
@@ -105,7 +114,7 @@ class _Plan:
         records, category = self.queued[view], self.categories.get(entry.id)
         if (view.ours_only and not self.ours) or not (b"" in records or entry.id in records):
             return False
-        if entry.kind not in RECORDS or view.categories is None:
+        if entry.kind not in _WRITTEN or view.categories is None:
             return True
         return bool(view.categories) and (category is None or category in view.categories)
 
@@ -227,7 +236,7 @@ class Batch:
         if known is not None or (registration and is_ours(self._node, registration)):
             return bool(known != 0)
         for entry in self._follower.logs.about(patient):
-            if entry.kind in RECORDS and is_ours(self._node, entry):
+            if entry.kind in _WRITTEN and is_ours(self._node, entry):
                 return True
             await self._pause()
         return False
@@ -308,13 +317,53 @@ class Batch:
                     for count in range(1, len(versions))[-EARLIER_MAX:]
                     if (before := await in_thread_if_large(size, put_together, versions[:count]))
                 ]
+                details = await self._with_death(plan, details, people)
             opened.pop(plan.standing[0].id, None)
             opened |= {plan.standing[0].id: ("Patient", details)} if details else {}
-        return {
+        records = {
             entry.id: self._record(plan, entry, *opened[entry.id], earlier)
             for entry in plan.standing
             if entry.id in opened
         }
+        return self._with_death_source(plan, records) | await self._open_results(plan)
+
+    def _with_death_source(
+        self, plan: _Plan, records: dict[bytes, OpenedRecord]
+    ) -> dict[bytes, OpenedRecord]:
+        """Let her registration say when and where her death was recorded."""
+        if plan.death and plan.registration and (person := records.get(plan.registration.id)):
+            is_left_to_us = is_at(self._node.state(), plan.death.author, plan.left_by)
+            records[person.id] = replace(
+                person,
+                death_ms=plan.death.envelope.hlc >> 16,
+                is_death_ours=is_left_to_us or is_ours(self._node, plan.death),
+            )
+        return records
+
+    async def _with_death(
+        self, plan: _Plan, details: bytes | None, versions: Mapping[bytes, bytes]
+    ) -> bytes | None:
+        """Add a death under a referral to her details, and note which entry recorded hers."""
+        people = self._node.people
+        details = await people.with_reported_death(plan.patient, details)
+        if details and b'"deceased' in details:
+            plan.death = await people.reported_deaths.source(plan.patient, versions)
+        return details
+
+    async def _open_results(self, plan: _Plan) -> dict[bytes, OpenedRecord]:
+        """Add the records under a referral's key to the plan; a new one queues all of a patient."""
+        node = self._node
+        is_wanted = any(b"" in ids and view.categories != () for view, ids in plan.wanted.items())
+        if not is_wanted or not results_of(node.state(), plan.patient):
+            return {}
+        records = dict[bytes, OpenedRecord]()
+        for entry, found in await open_referral_records(node, plan.patient):
+            plan.standing.append(entry)
+            if found is not None:
+                plan.categories[entry.id] = found.category
+                record = self._record(plan, entry, found.type, found.raw, ())
+                records[entry.id] = found.as_version(record)
+        return records
 
     def _source(self, plan: _Plan, opened: Container[bytes]) -> bytes:
         """Empty unless every version of the registration opened, by keys of one category."""
@@ -402,7 +451,7 @@ class Batch:
             for entry in wanted
             if (record := records.get(entry.id))
             if record.type != "Patient"
-            or (entry.kind not in RECORDS and not is_directory(record.raw))
+            or (entry.kind not in _WRITTEN and not is_directory(record.raw))
         ]
         rows: dict[tuple[bytes, str], list[Row]] = {}
         if view.patient is not None and given:

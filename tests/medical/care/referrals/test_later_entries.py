@@ -44,7 +44,8 @@ async def test_new_entries_follow_and_today_names_them(at):
     assert all(each in told for each in ("Asthma", "Penicillin", "Warfarin"))
     held = await everything(hospital, patient, referral)
     assert ("HIV" in held, "77.125" in held) == (False, False)
-    assert (await mu.referrals.show(referral)).left_behind == ("HIV infection",)
+    case = await mu.referrals.show(referral)
+    assert (case.left_behind, case.others_behind) == (("HIV infection",), 1)
     for each in (await hospital.inbox.of(patient)).items:
         await hospital.visits.seen(each.id)
     assert (await hospital.visits.today()).results == ()

@@ -49,7 +49,7 @@ ALLOWED = {
     "care/pathways/candidates": ("problems", "whom to ask about; the chart says who belongs"),
     "care/pathways/programmes": ("problems", "asks the chart's problems_of, for a past day"),
     "care/pathways/residents": ("problems", "keeps the Conditions for problems_of"),
-    "care/pathways/returned_diagnoses": ("problems", "keeps the Conditions for problems_of"),
+    "care/referrals/later_entries": ("results", "counts those that were not sent"),
     "care/visits/common_diagnoses": ("problems", "counts diagnoses, to offer the commonest"),
     "care/visits/day_lists/due_doses": (
         "medicines",

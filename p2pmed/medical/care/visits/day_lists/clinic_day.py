@@ -41,7 +41,9 @@ from p2pmed.medical.record.access.people import Life, entries_of_histories
 from p2pmed.medical.record.access.recall_contacts import Contact, contacts
 from p2pmed.medical.record.access.role_limit import role_limit
 from p2pmed.medical.record.keys.keyring import Category
+from p2pmed.medical.record.referrals import results_of
 from p2pmed.mesh.colleagues import facility_places, is_at_facility
+from p2pmed.mesh.departures import points
 from p2pmed.sentences import say
 from p2pmed.system.local_time import local_datetime
 from p2pmed.values import Moment, Redacted, asdict, replace
@@ -360,10 +362,8 @@ class DayLists:
         with many_reads(node.desk.disk, len(doubted)):
             for patient in doubted:
                 history = node.people.versions(patient)
-                leave, records = (
-                    (day, self._leave(patient, history)),
-                    tuple(e.id for _, e in history),
-                )
+                leave = day, self._leave(patient, history), self._death_sources(patient)
+                records = tuple(e.id for _, e in history)
                 keep = partial(_Known, records=records, leave=leave, mark=marks.get(patient))
                 if (before := known[patient]) and before.leave == leave:
                     held[patient] = self._people[patient] = keep(person=before.person)
@@ -371,6 +371,12 @@ class DayLists:
                     self._people.pop(patient, None)
                     unread[patient] = keep
         return held, unread
+
+    def _death_sources(self, patient: bytes) -> object:
+        """A referral's result may record her death, unless its laptop turns out to have left."""
+        state = self._node.state()
+        results = [*results_of(state, patient)]
+        return (results, [*points(state)]) if results else None
 
     def _marks(
         self, patients: Sequence[bytes], beyond: Sequence[bytes], mark: object
