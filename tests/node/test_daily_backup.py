@@ -160,8 +160,9 @@ async def test_a_running_node_does_it_and_tells_of_failures(
     async with open_node(home, passphrase=PASSPHRASE, config=CONFIG) as node:
         await node.service("drives").look()
         assert not list(stick.iterdir())
-        with pytest.raises(ConfigError, match="name one of these: STICK"):
+        with pytest.raises(ConfigError, match="OTHER") as unknown:
             await node.service("drives").add("OTHER")
+        assert (unknown.value.field, unknown.value.hint) == ("drive", "name one of these: STICK")
         assert (await node.service("drives").add())["renewed"]
         (key := stick / "p2pmed-authority-01234567").mkdir()
         tomorrow = rotation._now_ms() + 86_400_000

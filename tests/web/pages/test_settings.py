@@ -244,7 +244,7 @@ async def test_one_press_exchanges_by_a_drive_and_shows_how_far_it_is(home, tmp_
         assert "you can remove the drive now" not in await clinic.get("/backups")
         assert Path((await clinic.node.service("drives").exchange())["file"]).parent == drives[1]
         monkeypatch.setattr(drive_exchange, "WAIT_S", 30)
-        assert "name one of these" in (await clinic.post("/backups", act="exchange", drive="X"))[2]
+        assert "X is no USB drive" in (await clinic.post("/backups", act="exchange", drive="X"))[2]
 
 
 async def test_only_a_newer_signed_stick_is_installed_and_a_failure_is_told(
