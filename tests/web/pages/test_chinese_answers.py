@@ -50,6 +50,7 @@ FIELDS = {
     "payments.check": {"state": one_of(*payments.STATES), "account": one_of(*payments.ACCOUNTS)},
     "rebates.answer": {"why": one_of(*rebates.WHY)},
     "rebates.claim": {"why": one_of(*rebates.WHY)},
+    "refer.show": {"details": PAIRS, "texts": PAIRS},
     "staff.list": {"elsewhere": several(having("name", roles=several(one_of("nurse"))))},
     "trials.show": {
         "state": one_of(*trials.STATES),

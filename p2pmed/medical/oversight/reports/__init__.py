@@ -97,7 +97,6 @@ FUNCTION: Final = Function(
         "charts",
         "closing",
         "codes",
-        "erasure",
         "medicines",
         "phones",
         "prescriptions",

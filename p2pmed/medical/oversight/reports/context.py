@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.oversight.reports.service import Reports
     from p2pmed.medical.patient.chart.service import Charts
     from p2pmed.medical.patient.closing.service import Closing
-    from p2pmed.medical.patient.erasure.service import Erasure
     from p2pmed.medical.patient.timelines.service import Timelines
     from p2pmed.medical.supply.medicines.service import Medicines
 
@@ -25,7 +24,6 @@ class ReportsContext(Records, Protocol):
     charts: Charts
     closing: Closing
     codes: Terminology
-    erasure: Erasure
     medicines: Medicines
     phones: Phones
     prescriptions: Prescriptions
