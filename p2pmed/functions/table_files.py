@@ -177,7 +177,7 @@ def find_table(
     A table with over ``lines_max`` lines, not counting its totals, is refused before ``prepare``.
     """
     choices, words = choices or ImportChoices(), words or Vocabulary()
-    usual = (_USUAL_NAMES if choices.is_shown else {}) | dict(other_names)
+    usual = _usual_names(other_names, is_shown=choices.is_shown)
     declared = {e: _field(e, words, usual, counts, is_shown=choices.is_shown) for e in columns}
     needs = _needs(needed, instead, choices)
     kind = ",".join(columns).removesuffix(",per_units")  # layouts from before that column hold
@@ -278,6 +278,14 @@ def _fill_defaults(table: MappedSheet, needed: Sequence[str]) -> None:
     for name in needed:
         if name in table.choices.defaults and not table.places[name]:
             table.ask_for_all(name)
+
+
+def _usual_names(other_names: Sequence[tuple[str, str]], *, is_shown: bool) -> dict[str, str]:
+    """By column, a pattern of its names: the table's own, and in a preview the usual ones too."""
+    found = dict(_USUAL_NAMES) if is_shown else {}
+    for column, pattern in other_names:
+        found[column] = f"{pattern}|{found[column]}" if column in found else pattern
+    return found
 
 
 def _field(

@@ -178,6 +178,21 @@ async def test_a_nurses_search_leads_to_the_page_that_does_the_job(clinic):
         await clinic.get(link)
 
 
+async def test_a_nurses_search_leads_to_the_theatre_and_to_consultations(clinic):
+    await sign_in(clinic, StaffRole.NURSE)
+    for look, page in (("WHO checklist", "/theatre"), ("answer a consultation", "/consult")):
+        found = (await clinic.post("/acts", look=look))[2].partition("<main")[2]
+        assert re.findall(r'class="name" href="([^"]+)', found) == [page]
+
+
+async def test_the_list_of_patients_is_whole_when_opened_from_a_patients_page(clinic):
+    _, her, _ = await clinic.post("/register", name="Khin Oo", sex="male", years="57")
+    handle = her.partition("?")[0].split("/")[2]
+    assert "Khin Oo" in await clinic.get(f"/acts/patient.reads?for={handle}")
+    form = await clinic.get(f"/acts/patient.list?for={handle}")
+    assert f'value="{handle}"' not in form
+
+
 async def test_a_nurses_search_finds_no_form_for_programs(clinic):
     assert FOR_PROGRAMS | FOR_ADMINISTRATORS <= OPERATIONS
     assert "/acts/patient.add" in (await clinic.post("/acts", look="FHIR"))[2]

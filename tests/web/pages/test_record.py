@@ -319,4 +319,4 @@ async def test_a_corrected_visit_strikes_out_only_what_changed(clinic: Any) -> N
     assert (await clinic.get(path)).count("<del><bdi><b>Cough") == 1
     for form in ("arrive", "allergy", "who", "end"):
         named = re.findall("Who will read this: <bdi>(.*?)<", await clinic.get(f"{path}/{form}"))
-        assert {*named} == {"everybody at shan/mu"}, form
+        assert {*named} == {"the staff of the facility at shan/mu"}, form

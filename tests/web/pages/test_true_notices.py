@@ -5,6 +5,7 @@ from datetime import date
 from situations import words_of
 
 from p2pmed.errors import Invalid
+from p2pmed.medical.care.inbox.answers import InboxItem
 from p2pmed.medical.pages.record_translation import ClinicLanguage
 
 
@@ -41,3 +42,13 @@ async def test_a_birth_date_is_found_in_either_order(clinic):
     await clinic.post("/register", name="Khin Oo", sex="male", year="1975", month="2", day="12")
     for typed in ("12/2/1975", "2.12.1975"):
         assert "Khin Oo" in (await clinic.post("/find", who=typed))[2]
+
+
+def test_a_result_unfolds_only_what_its_line_does_not_say():
+    plain = (("status", "final"), ("at which visit", "Pain"), ("when", "2027-01-10 13:17"))
+    plain += (("what", "Hb"), ("result", "9.1 g/dL"))
+    telling = (("status", "preliminary"), ("result", "1"), ("note", "Hb"), ("when", "2027-01-09"))
+    blank = dict.fromkeys(InboxItem.__struct_fields__, "")
+    shown = {"type": "Observation", "text": "Hb: 9.1 g/dL", "day": "2027-01-10"}
+    item = InboxItem(**blank | shown | {"details": plain + telling})
+    assert (item.time, item.findings) == ("13:17", telling)

@@ -22,9 +22,11 @@ HERE: Final = {
     "card.issue.pin": "PIN of the new card",
     "card.reissue.pin": "PIN of the new card",
     "certificate.check.code": "scanned code",
+    "emergency.take.ask": "request for emergency access",
     "equipment.release.recalled": "the recall was dealt with",
     "feedback.account.drawn": "slips taken",
     "feedback.account.void": "slips spoilt",
+    "gaps.answer.later": "what was entered",
     "mesh.found.members": "devices",
     "patient.answer.words": "answer",
     "patient.dispute.ward": "patient",
@@ -33,8 +35,15 @@ HERE: Final = {
     "phone.lend.by": "carried by",
     "reports.code.rows": "diagnoses",
     "stock.item.packs": "larger units",
+    "supplies.follow.gift": "donation",
+    "supplies.quota.gift": "donation",
     "tables.undo.load": "imported file",
+    "vaccines.classify.event": "adverse event",
+    "vaccines.investigate.event": "adverse event",
+    "vaccines.need.people": "number of people",
+    "vaccines.retract.event": "adverse event",
     "visits.call.until": "will come on",
+    "visits.question.words": "question",
 }
 """In one act only."""
 CALLED: Final[Mapping[tuple[str, type], str]] = {

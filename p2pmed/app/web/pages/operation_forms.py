@@ -27,7 +27,7 @@ from p2pmed.app.web.pages.field_labels import (
 from p2pmed.app.web.pages.outcomes import outcome
 from p2pmed.app.web.pages.patient_digits import with_patient_names
 from p2pmed.app.web.pages.site import SIGNED_IN, Site
-from p2pmed.app.web.pages.task_search import is_patient, tasks
+from p2pmed.app.web.pages.task_search import is_about_patient, is_patient, tasks
 from p2pmed.app.web.pages.uploads import Sent, sent
 from p2pmed.errors import Invalid, P2pmedError
 from p2pmed.functions.function import DeclaredOperation, Function, Parameter
@@ -64,7 +64,9 @@ def add_operation_forms(site: Site[Node]) -> None:
         usual |= {
             e.name: e.says.begins(site.node.desk) for e in operation.parameters if e.says.begins
         }
-        patients = (CHOSEN.format(each.name) for each in filter(is_patient, operation.parameters))
+        patients = (
+            CHOSEN.format(each.name) for each in filter(is_about_patient, operation.parameters)
+        )
         usual.update(zip(patients, request.query.getall("for", ("",)), strict=False))
         return await _form(site, request, function, operation, usual, "")
 

@@ -61,6 +61,7 @@ TRADE_WORDS: Final[Mapping[str, str]] = {
     "Height of the womb": "Fundal height",
     "Baby's heart": "Fetal heart rate",
     "Long-term sugar, HbA1c": "HbA1c",
+    "a minute": "per minute",
     "Feels sick": "Nausea",
     "Sees badly": "Poor or blurred vision",
     "Vomits much": "Severe vomiting",
@@ -83,6 +84,10 @@ FOR_STAFF: Final[Mapping[str, str]] = {
         "plug a USB drive in, open it once, and try again"
     ),
     "Ask: has any medicine ever made you ill?": "Ask about allergies to medicines.",
+    "everybody at {0}": "the staff of the facility at {0}",
+    "everybody at {0}, except its pharmacy": (
+        "the staff of the facility at {0}, except its pharmacy"
+    ),
     "not an age": "the age is not understood",
     "the passphrase does not open this keystore": "the passphrase is wrong",
     "the authority and each home have a passphrase of their own": (

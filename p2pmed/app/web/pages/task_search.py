@@ -52,6 +52,7 @@ FOR_ADMINISTRATORS: Final = frozenset(
         *("medicines.book", "medicines.save-rules", "medicines.load-rules", "pages.show"),
         *("patient.exposed", "prescription.facts", "drugs.record", "drugs.records", "forms.show"),
         *("discrepancies.decided", "sums.work", "trials.protocol", "card.reissue"),
+        *("clock.show", "qual.stops", "stock.norms", "update.see"),
     }
 )
 """Forms of upkeep, and those that only list for a program what a page shows. Only an
@@ -62,6 +63,8 @@ DONE_ON: Final[Mapping[str, tuple[str, ...]]] = {
         *("visits.twice", "visits.answer", "visits.leave"),
         *("visits.settle", "facility.show"),
     ),
+    "/find": ("find.patient", "card.fallback"),
+    "/p/{handle}/who": ("card.list", "card.revoke"),
     "/p/{handle}": ("chart.show", "visits.withdraw"),
     "/p/{handle}/end": (
         *("episodes.cure", "episodes.change", "episodes.birth"),
@@ -80,23 +83,30 @@ DONE_ON: Final[Mapping[str, tuple[str, ...]]] = {
         "certificate.died",
     ),
     "/p/{handle}/readers": ("patient.readers",),
-    "/p/{handle}/readings": ("monitoring.withdraw", "monitoring.correct", "monitoring.plan"),
+    "/p/{handle}/readings": (
+        *("monitoring.withdraw", "monitoring.correct", "monitoring.plan"),
+        *("monitoring.show", "monitoring.advice"),
+    ),
     "/monitoring": ("monitoring.alarms", "monitoring.alarmed"),
     "/messages": (
         *("messages.status", "messages.exchange", "messages.due"),
         *("messages.unsorted", "messages.sort"),
     ),
     "/p/{handle}/messages": ("messages.stop", "messages.show"),
-    "/emergencies": ("emergency.asked", "emergency.list"),
-    "/refer": ("refer.accept", "refer.close", "refer.list"),
+    "/emergencies": ("emergency.asked", "emergency.list", "emergency.close"),
+    "/p/{handle}/emergency": ("emergency.open",),
+    "/refer": ("refer.accept", "refer.close", "refer.list", "refer.show"),
     "/appointments": (
         *("appointment.done", "appointment.missed", "appointment.count"),
         *("appointment.free", "appointment.list", "appointment.cancel"),
     ),
-    "/consult": ("consult.list",),
+    "/consult": ("consult.list", "consult.invite", "consult.close", "consult.withdraw"),
     "/teaching": ("teaching.revoke", "teaching.publish"),
     "/p/{handle}/traditional": ("traditional.list", "traditional.formula", "traditional.check"),
-    "/theatre": ("surgery.show",),
+    "/theatre": (
+        *("surgery.show", "surgery.checklist", "surgery.note"),
+        *("surgery.implant", "surgery.close"),
+    ),
     "/phones": ("phone.lists",),
     "/gaps": ("gaps.show", "gaps.withdraw"),
     "/dispense": (
@@ -105,12 +115,23 @@ DONE_ON: Final[Mapping[str, tuple[str, ...]]] = {
     ),
     "/stock": (
         *("stock.book", "drugs.alerts", "drugs.expiring"),
-        "drugs.order",
+        *("drugs.order", "drugs.return", "medicines.list"),
     ),
     "/stock/receive": ("drugs.receive", "drugs.redate"),
     "/tables": (
         *("stock.opening", "stock.delivery", "stock.stocktake"),
-        *("tables.list", "tables.undo"),
+        *("tables.list", "tables.undo", "roster.add"),
+        *("roster.preview", "cold.load", "cold.limits"),
+        "sums.ask",
+    ),
+    "/store": ("price.chain",),
+    "/insurance": ("scheme.products",),
+    "/outbreaks": ("outbreaks.course", "outbreaks.contacts"),
+    "/arbitration": (
+        *("arbitration.list", "arbitration.show", "arbitration.save"),
+        *("arbitration.evidence", "arbitration.vote", "arbitration.appeal"),
+        *("arbitration.accept", "arbitration.withdraw", "arbitration.paid"),
+        *("arbitration.offer", "arbitration.arbiters"),
     ),
     "/cashier": ("cashier.unpaid", "cashier.bill"),
     "/p/{handle}/insurance": ("scheme.cover",),
@@ -120,6 +141,8 @@ DONE_ON: Final[Mapping[str, tuple[str, ...]]] = {
     "/updates": ("update.see",),
 }
 """By page: the operations that it does beside those that ``Site.add`` names for it."""
+_IN_NO_MENU: Final = ("/consult", "/find", "/gaps")
+"""Pages that other pages and notices lead to, and the search too."""
 _ON_PAGE: Final = "operation on a page"
 """In place of a tab's function: it has an operation's words, and a page's address."""
 _TITLE: Final = re.compile(r'{% block title %}{{ _\("([^"]+)"\)')
@@ -168,7 +191,7 @@ def _each_page_once(tabs: Iterable[Tab]) -> list[Tab]:
 def _pages_by_operation(site: Site[Node], handle: str) -> dict[str, str]:
     """The address of the page that does each operation, among the pages that the reader has."""
     tabs = (*site.frame.pages(handle), *(() if handle else site.frame.pages(ANYONE)))
-    offered = {each.path for each in tabs}
+    offered = {each.path for each in tabs}.union(() if handle else _IN_NO_MENU)
     entrances = {path: _entrance(site, path, handle or ANYONE, offered) for path in site.access}
     found = dict[str, str]()
     # The page that a menu has comes before one that lies below it.
@@ -202,7 +225,7 @@ def _offered(site: Site[Node], handle: str, *, has_words: bool) -> Iterator[Tab]
     pages = _pages_by_operation(site, handle)
     for function in offered if has_words or handle else ():
         for operation in _forms(site, function, is_searched=has_words):
-            is_about = not handle or any(map(is_patient, operation.parameters))
+            is_about = not handle or any(map(is_about_patient, operation.parameters))
             if is_about and roles.intersection(operation.roles):
                 yield from _ways_to(
                     site, function, operation, pages.get(operation.operation), handle
@@ -287,3 +310,8 @@ def is_patient(parameter: Parameter) -> bool:
     """Whether a field names one patient."""
     find = parameter.says.find
     return find is not None and unwrap(find) is get_args(Patient)[1].find and not parameter.many
+
+
+def is_about_patient(parameter: Parameter) -> bool:
+    """Whether a field names the patient whom its form is about, and not where a list goes on."""
+    return is_patient(parameter) and parameter.name != "after"

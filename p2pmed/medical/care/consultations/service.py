@@ -147,9 +147,9 @@ def attachments_of(question: Question, answers: Sequence[Answered]) -> list[Atta
 
 _consultation = find_by_digits(CONSULTS, "consultation", "see `p2pmed consult list`", after=16)
 _answer = find_by_digits(REPLIES, "answer", "see `p2pmed consult show`", after=32)
-AnswerId: TypeAlias = Annotated[IdOrHex, Says(help="the referral's reference number", find=_answer)]
+AnswerId: TypeAlias = Annotated[IdOrHex, Says(help="its reference number", find=_answer)]
 ConsultationId: TypeAlias = Annotated[
-    IdOrHex, Says(name="consultation", help="the referral's reference number", find=_consultation)
+    IdOrHex, Says(name="consultation", help="its reference number", find=_consultation)
 ]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from enum import StrEnum
 from typing import Final
 
@@ -13,6 +14,18 @@ __all__ = ["Change", "Headline", "InboxItem", "InboxUrgency", "PatientInbox"]
 
 _LETTERHEAD: Final = frozenset({"date", "kind", "status", "type", "when"})
 """A letter's elements that its line and its day stand for."""
+_FILING: Final = frozenset({"at which visit", "kind", "kind of visit", "written down on"})
+"""Elements that say only how a record is filed."""
+_ORDINARY: Final = frozenset(
+    {("now", "active"), *(("status", each) for each in ("completed", "final", "finished"))}
+)
+"""Statuses that a reader assumes."""
+_IN_LINE: Final = frozenset(
+    {"what", "result", "parts", "medicine", "quantity", "how to take it"}
+    | {"status", "how sure", "summary", "reason"}
+)
+"""Elements that an item's line usually repeats."""
+_TIMES: Final = frozenset({"when", "handed out on"})
 
 
 class InboxUrgency(StrEnum):
@@ -97,14 +110,33 @@ class InboxItem(Redacted, kw_only=True):
     """Whether the patient has ended this clinic's access to the rest of her record."""
 
     @property
+    def time(self) -> str:
+        """The time of day at which it happened, such as ``13:17``; empty if it does not say."""
+        times = (self._time_in(*each) for each in self.details)
+        return next(filter(None, times), "")
+
+    def _time_in(self, name: str, value: str) -> str:
+        found = re.fullmatch(rf"(?:from )?{re.escape(self.day)} (\d\d:\d\d)", value)
+        return found[1] if found and name in _TIMES else ""
+
+    def _says_more(self, name: str, value: str) -> bool:
+        """Whether an element tells what the item's line, day and time do not."""
+        if name in _FILING or (name, value) in _ORDINARY:
+            return False
+        if name in _TIMES:
+            return value != self.day and not (self.time and self._time_in(name, value) == self.time)
+        is_in_line = re.search(rf"(?<![\w.]){re.escape(value)}(?![\w.])", self.text)
+        return not (name in _IN_LINE and is_in_line)
+
+    @property
     def findings(self) -> tuple[tuple[str, str], ...]:
-        """The ``details`` that a page shows unfolded: of a letter, only those that say more."""
+        """The ``details`` that a page shows unfolded: those that say more than the item's line."""
         if self.was_sent:  # several stand above the referral's question
             return ()
         if self.change is Change.WITHDRAWN:  # its own status, such as "final", no longer holds
             return tuple(each for each in self.details if each[0] != "status")
         if self.type != "DocumentReference" and not self.on_paper:
-            return self.details
+            return tuple(each for each in self.details if self._says_more(*each))
         shown = (self.text, *(text for _, text in self.texts))
         new = (each for each in self.details if not any(each[1] in text for text in shown))
         return tuple(each for each in new if each[0] not in _LETTERHEAD)

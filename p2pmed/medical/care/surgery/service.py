@@ -150,7 +150,7 @@ if TYPE_CHECKING:
 
 _surgery = find_by_digits(SURGERIES, "operation", "see `p2pmed surgery list`")
 OperationId: TypeAlias = Annotated[
-    IdOrHex, Says(name="surgery", help="the referral's reference number", find=_surgery)
+    IdOrHex, Says(name="surgery", help="its reference number", find=_surgery)
 ]
 
 

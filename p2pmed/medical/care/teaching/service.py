@@ -100,7 +100,7 @@ def _number(desk: Desk, text: str) -> int:
     return whole_number(text, "picture") or 0
 
 
-CaseId: TypeAlias = Annotated[IdOrHex, Says(help="the referral's reference number", find=_case)]
+CaseId: TypeAlias = Annotated[IdOrHex, Says(help="its reference number", find=_case)]
 Folder: TypeAlias = Annotated[
     Path | None,
     Says(option="into", help="the folder to save the pictures in", form="new", find=local_path),

@@ -113,9 +113,7 @@ def _message(desk: Desk, text: str) -> bytes:
 
 
 SourceName: TypeAlias = Annotated[str, Says(help="small letters, digits and hyphens", limit=32)]
-MessageId: TypeAlias = Annotated[
-    IdOrHex, Says(help="the referral's reference number", find=_message)
-]
+MessageId: TypeAlias = Annotated[IdOrHex, Says(help="its reference number", find=_message)]
 Texts: TypeAlias = tuple[str, ...]
 
 

@@ -23,6 +23,7 @@ LABELS: Final = {
     "dosage": "how to take it",
     "dosageInstruction": "how to take it",
     "effective": "when",
+    "encounter": "at which visit",
     "medication": "medicine",
     "occurrence": "when",
     "participant": "who takes part",

@@ -227,7 +227,7 @@ class Cases:
     @act(ADMIN_ROLES, name="export", example="77c0 surgery.case", words=exported, reads_to="show")
     async def write(
         self,
-        case: Annotated[IdOrHex, Says(help="the referral's reference number", find=_case)],
+        case: Annotated[IdOrHex, Says(help="its reference number", find=_case)],
         file: Annotated[Path, Says(help="the name of the new file", form="new", find=local_path)],
         *,
         reveal: Annotated[

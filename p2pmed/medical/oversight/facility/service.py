@@ -385,7 +385,7 @@ class Facilities:
         """
         return await self._decide(change, agrees=True)
 
-    @act(ADMIN_ROLES, example="77c0", does="Dismiss", words=clinic_lines, reads_to="list")
+    @act(ADMIN_ROLES, example="77c0", does="Reject the change", words=clinic_lines, reads_to="list")
     async def dismiss(self, change: ChangeId) -> ClinicComputers:
         """Reject a change made by a computer that has left this clinic."""
         return await self._decide(change, agrees=False)

@@ -360,6 +360,22 @@ def _ask_about_dates(desk: Desk, lots: _Lots, new: Sequence[_Goods]) -> None:
     run.choices.settle()
 
 
+def _unfit(desk: Desk, lots: _Lots) -> tuple[str, ...]:
+    """Name the lots that are expired, recalled or set aside."""
+    return tuple(lots.named(each) for each in lots.amounts if why_lot_unfit(desk, *each))
+
+
+def _unfit_warning(names: Sequence[str]) -> str:
+    return say_check("CAREFUL: expired, recalled or set aside: {0}", ", ".join(names))
+
+
+def _preview_unfit(desk: Desk, lots: _Lots) -> None:
+    """Warn of such lots in a preview, while the driver can still take them back."""
+    run = running_load()
+    if run and run.summary and not run.writes and (unfit := _unfit(desk, lots)):
+        run.summary = replace(run.summary, told=(*run.summary.told, _unfit_warning(unfit)))
+
+
 def _came_already(desk: Desk, lots: _Lots) -> list[_Goods]:
     amounts = lots.amounts.items() if lots.may_be_sent else ()
     return [goods for goods, many in amounts if came_without_note(desk, *goods, many)]
@@ -498,8 +514,8 @@ def delivered(answer: Mapping[str, Any]) -> list[str]:
         lines.append(
             say_check("CAREFUL: already in the stock book, and left unchanged: {0}", known)
         )
-    if barred := ", ".join(answer["unfit"]):
-        lines.append(say_check("CAREFUL: expired, recalled or set aside: {0}", barred))
+    if answer["unfit"]:
+        lines.append(_unfit_warning(answer["unfit"]))
     return [*lines, *answer.get("warnings", ()), *left_out_lines(answer), *verdict_lines(answer)]
 
 
@@ -606,13 +622,14 @@ class MonthlyTables:
         if not sure:
             _ask_about_dates(desk, lots, new)
         apart = tuple(kept_apart(known, lot) for (_, lot), known in lots.other_dates.items())
+        _preview_unfit(desk, lots)
         receipt = await write_table(desk, DELIVERY, [*lots.lines.bodies(), *moves], len(new))
         return DeliveryLoaded(
             receipt=receipt,
             items=len(lots.lines.new_items),
             lots=len(new),
             known=tuple(map(lots.named, known)),
-            unfit=tuple(lots.named(each) for each in lots.amounts if why_lot_unfit(desk, *each)),
+            unfit=_unfit(desk, lots),
             left_out=left_out,
             warnings=apart,
         )

@@ -73,6 +73,8 @@ OPEN_MSUPPLY: Final = tuple(
     for packs in ("# Packs", "Number of packs", "Pack qty")
 )
 """Its versions' exports of stock, in English. It writes the day first in every country."""
+_DELIVERED: Final = "(qty|quantity) (supplied|delivered|received|shipped)"
+"""What suppliers' delivery notes call their quantities."""
 
 
 def stock_sheet(operation: str, of: TableOf) -> Sheet:
@@ -88,6 +90,8 @@ def stock_sheet(operation: str, of: TableOf) -> Sheet:
         counts=("quantity",),
         dates=("expiry",),
         instead=(("item", "name"),),
+        # On a stock card such a column is a flow, and not what is there.
+        other_names=(("quantity", _DELIVERED),) if of is TableOf.DELIVERY else (),
         layouts=OPEN_MSUPPLY,
         prepare=partial(prepare, of=of),
         prepare_at=lambda desk: partial(prepare, known=_known_for(desk, of), of=of),

@@ -332,7 +332,7 @@ async def test_a_visit_names_both_circles_of_readers_and_its_tick_opens_a_text(c
         "(?:Who will read this|Confidential parts)[^<]*<bdi>([^<]*)",
         await clinic.get(f"{path}/visit"),
     )
-    assert shown == ["everybody at shan/mu", "Mu"]
+    assert shown == ["the staff of the facility at shan/mu", "Mu"]
     await clinic.post(f"{path}/visit", note="HIV leaflet", open_text="HIV leaflet")
     (note,) = (each for each in await node.timelines.of(patient) if b"leaflet" in each.resource)
     assert not node.closing.is_closed(note.id)

@@ -125,3 +125,14 @@ async def test_stored_twins_of_a_ward_are_joined(node, clinic):
     await join(clinic, "PCM77")
     await node.stock.move(ZINC, "1", "ward a", lot="PCM77")
     assert shelf(node) == {("store", "PCM77"): 949, ("ward A", "PCM77"): 51}
+
+
+async def test_a_delivery_notes_preview_reads_its_columns_and_names_a_recalled_lot(node):
+    await node.medicines.recall(ZINC, "Z9", "contamination")
+    head = "Description,Qty ordered,Qty supplied,Unit price,Total,Batch"
+    note = f"{head}\n{ZINC},90,70,0.5,35,z9\n{ZINC},20,20,0.5,10,Z8\n"
+    seen = await node.tables.preview("stock.delivery", note)
+    columns = {each.key: each.answer for each in seen.choices}
+    assert [columns[each] for each in head.split(",")[1:5]] == ["skip", "quantity", "skip", "skip"]
+    [warning] = [each for each in seen.summary.told if "recalled" in each]
+    assert ("z9" in warning, "Z8" in warning, seen.ready) == (True, False, True)
