@@ -61,11 +61,14 @@ TRADE_WORDS: Final[Mapping[str, str]] = {
     "Height of the womb": "Fundal height",
     "Baby's heart": "Fetal heart rate",
     "Long-term sugar, HbA1c": "HbA1c",
-    "a minute": "per minute",
     "Feels sick": "Nausea",
     "Sees badly": "Poor or blurred vision",
     "Vomits much": "Severe vomiting",
     "Seen or told": "Sign or symptom",
+    "everybody at {0}": "the staff of the facility at {0}",
+    "everybody at {0}, except its pharmacy": (
+        "the staff of the facility at {0}, except its pharmacy"
+    ),
     "Usual questions. Your county has not confirmed them.": (
         "These are the program’s default questions. Nobody has confirmed them for this clinic."
     ),
@@ -84,10 +87,6 @@ FOR_STAFF: Final[Mapping[str, str]] = {
         "plug a USB drive in, open it once, and try again"
     ),
     "Ask: has any medicine ever made you ill?": "Ask about allergies to medicines.",
-    "everybody at {0}": "the staff of the facility at {0}",
-    "everybody at {0}, except its pharmacy": (
-        "the staff of the facility at {0}, except its pharmacy"
-    ),
     "not an age": "the age is not understood",
     "the passphrase does not open this keystore": "the passphrase is wrong",
     "the authority and each home have a passphrase of their own": (

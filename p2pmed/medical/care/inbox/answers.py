@@ -137,6 +137,9 @@ class InboxItem(Redacted, kw_only=True):
             return tuple(each for each in self.details if each[0] != "status")
         if self.type != "DocumentReference" and not self.on_paper:
             return tuple(each for each in self.details if self._says_more(*each))
+        return self._letter_findings()
+
+    def _letter_findings(self) -> tuple[tuple[str, str], ...]:
         shown = (self.text, *(text for _, text in self.texts))
         new = (each for each in self.details if not any(each[1] in text for text in shown))
         return tuple(each for each in new if each[0] not in _LETTERHEAD)
