@@ -199,7 +199,7 @@ class QuestionPost:
         link = inner.core.links.get(peer)
         if link is None:
             return None
-        if not inner.core.dispatcher.can_send(peer, type(message)):
+        if inner.core.ledgers.versions[peer] < wire.SINCE:
             raise Unavailable("that peer's p2pmed is too old to be asked", code="too-old")
         inner.shell.links.send(peer, cbor.encode_trusted(codec.plain(message)), control=False)
         return link
