@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from p2pmed.app.drives.holdings import Holdings
 
 NO_END: Final = 2**53
-KEY_BYTES_A_PARTY: Final = 200
+KEY_BYTES_A_PARTY: Final = 80
 """What the keys of a party's audiences add to a bundle, about."""
 
 

@@ -39,8 +39,8 @@ from p2pmed.storage.new_file import write_new_file
 if TYPE_CHECKING:
     from p2pmed.node.ports import FilesOperatorPort, OperatorPort
 
-FRAMING: Final = 1024
-"""What a bundle has beside its series, at most."""
+FRAMING: Final = 384
+"""What a bundle has beside its series and keys, at most."""
 
 
 async def leave(

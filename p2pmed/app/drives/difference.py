@@ -24,8 +24,8 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.node.ports import OperatorPort
 
-FRAME_BYTES: Final = 120
-"""What a frame adds to its contents, at most."""
+FRAME_BYTES: Final = 100
+"""What a frame adds to its contents, about."""
 ROUNDS_MIN: Final = 16
 """A reader's share is taken in at least so many pieces."""
 ABSENT_PARTS: Final = 4
