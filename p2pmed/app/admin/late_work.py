@@ -36,6 +36,7 @@ class LateEntry(Value, kw_only=True):
     """An entry that arrived after its device's revocation."""
 
     id: bytes
+    """The transaction's id."""
     kind: str
     """Its type."""
     what: str
@@ -50,7 +51,9 @@ class LateWork(Value, kw_only=True):
     """A revoked device's entries that do not count, because they arrived after its revocation."""
 
     device: Device
+    """The revoked device."""
     count: int
+    """How many such entries it has."""
     entries: tuple[LateEntry, ...]
     """The first 1,000 of them, the oldest first."""
 
