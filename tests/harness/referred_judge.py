@@ -22,6 +22,7 @@ from tests.node.test_sync_times import ask
 
 BY_PRIVACY = {
     "chart.show.has_closed_medicines": "the hospital has what was sent, and no restricted medicine",
+    "chart.show.medicines.state": "so an empty list is closed, and not unknown",
     "medicines.check.check": "so it cannot call the list of medicines whole",
     "medicines.check.unchecked": "the same",
     "scheme.cover": "a referral opens her insurance only if she has a policy",
@@ -49,7 +50,7 @@ BY_ORIGIN = {
 AFTER_A_DEATH = {
     "patient.timeline.records": "an entry records it, since her details are the village's",
     "chart.show.death.records": "names that entry",
-    "patient.summary.headings[].lines": "lists that entry",
+    "patient.summary.headings": "lists that entry among her results",
     "export.fhir.resources": "counts that entry",
 }
 """The same, once she has died."""

@@ -21,7 +21,7 @@ from p2pmed.medical.exchange.hl7.reports import (
     notes_of,
 )
 from p2pmed.medical.exchange.hl7.values import SYSTEMS, Sender, concept
-from p2pmed.medical.record.access.reported_deaths import death_finding
+from p2pmed.medical.record.reported_deaths import death_finding
 from p2pmed.medical.record.typed.fields import HL7_CODE_SYSTEMS, without_empty
 from p2pmed.values import replace
 

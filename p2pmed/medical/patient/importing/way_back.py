@@ -44,7 +44,6 @@ from p2pmed.medical.patient.importing.journal import (
 )
 from p2pmed.medical.record.access.record_category import decide_categories, record_sealer
 from p2pmed.medical.record.access.refiled_categories import as_refiled
-from p2pmed.medical.record.access.reported_deaths import death_finding, recorded_death
 from p2pmed.medical.record.access.returned_records import (
     CORRECTED,
     referral_for_return,
@@ -54,6 +53,7 @@ from p2pmed.medical.record.access.returned_records import (
 )
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.records import all_record_versions, record_row
+from p2pmed.medical.record.reported_deaths import death_finding, recorded_death
 from p2pmed.medical.record.retractions import amendment, retraction, sealed_ahead
 from p2pmed.medical.record.subject import led_to as about
 from p2pmed.sentences import say

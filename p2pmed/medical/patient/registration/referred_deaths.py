@@ -10,7 +10,6 @@ from p2pmed.medical.fhir.display.stored_summary import death_of
 from p2pmed.medical.fhir.json import encode_json, json_members_of
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.access.record_category import with_chosen_category
-from p2pmed.medical.record.access.reported_deaths import death_finding, with_death
 from p2pmed.medical.record.access.returned_records import (
     CORRECTED,
     referral_for_return,
@@ -18,6 +17,7 @@ from p2pmed.medical.record.access.returned_records import (
     withdrawal,
 )
 from p2pmed.medical.record.person import Correction
+from p2pmed.medical.record.reported_deaths import death_finding, with_death
 from p2pmed.medical.record.typed.fields import DIED
 
 if TYPE_CHECKING:

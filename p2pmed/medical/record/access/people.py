@@ -19,13 +19,13 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.record.access import lookups
 from p2pmed.medical.record.access.opener import parse_record
-from p2pmed.medical.record.access.reported_deaths import ReportedDeaths, with_death
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.keys.keyring import Category
 from p2pmed.medical.record.links import linked_pseudonyms
 from p2pmed.medical.record.patients import PATIENT_KEYS, patient_row
 from p2pmed.medical.record.person import Version, put_together, versions_of
 from p2pmed.medical.record.records import first_record_version, later_record_versions
+from p2pmed.medical.record.reported_deaths import ReportedDeaths, with_death
 from p2pmed.world import many_reads
 
 if TYPE_CHECKING:

@@ -26,4 +26,4 @@ async def test_a_hospital_answers_about_a_referred_patient_as_about_its_own(stay
 @pytest.mark.lengthy
 @pytest.mark.parametrize("scenario", SCENARIOS)
 async def test_each_scenario_by_itself(stays, scenario):
-    assert await faults(*stays, [scenario]) == []
+    assert not (found := await faults(*stays, [scenario])), "\n".join(found)
