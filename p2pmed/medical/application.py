@@ -84,6 +84,16 @@ FILES: Final = (
 """Functions that read and write files."""
 
 
+def _refuse_other_clinics_packs(node: Node, body: Wire) -> None:
+    from p2pmed.medical.supply.drugs.move_refusals import refuse_other_clinics_packs
+
+    refuse_other_clinics_packs(node.desk, getattr(body, "units", ()))
+
+
+def _grants_of(node: Node, patient: bytes) -> object:
+    return node.opener.grants(patient)
+
+
 def _own_entries(node: Node) -> Iterator[Entry]:
     logs = node.desk.logs
     for log_key, end in logs.frontier():
@@ -183,7 +193,8 @@ class Medicine(Application["Node"]):
         self, node: Node, bodies: Sequence[Wire], drafts: Sequence[Draft], local: LocalRows | None
     ) -> LocalRows | None:
         """Refuse what would tell members a patient's secret; note which program reads."""
-        from p2pmed.medical.record.access import closed_places, guard, outsiders
+        from p2pmed.medical.record.access import closed_places, guard
+        from p2pmed.medical.record.outsiders import refuse_outsiders_changes
         from p2pmed.medical.record.public_reasons import public_reason, reason_in
         from p2pmed.medical.runtime.owed_audits import naming_program
         from p2pmed.medical.supply.shops import must_have_answered
@@ -197,7 +208,11 @@ class Medicine(Application["Node"]):
             must_have_answered(node.desk, kinds, _own_entries(node))
         if any(hasattr(body, "to") for body in bodies):
             closed_places.refuse_revoked_addressees(node.state(), bodies)
-        outsiders.refuse_outsiders_changes(node.desk, zip(kinds, bodies, strict=True))
+        drafted = list(zip(kinds, bodies, strict=True))
+        refuse_outsiders_changes(node.desk, drafted, partial(_grants_of, node))
+        for kind, body in drafted:
+            if kind in ("drug.ship", "drug.pack", "drug.destroy"):
+                _refuse_other_clinics_packs(node, body)
         guard.check(node, drafts)
         return naming_program(drafts, local) if node.sessions._is_attended else local
 

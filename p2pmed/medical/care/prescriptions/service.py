@@ -137,10 +137,10 @@ from p2pmed.medical.record.access.closed_places import closed_places, taken_over
 from p2pmed.medical.record.access.colleague_notes import submit_noted
 from p2pmed.medical.record.access.manual_restrictions import filing_as_chosen
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
-from p2pmed.medical.record.access.outsiders import not_of_the_clinic
 from p2pmed.medical.record.access.record_category import decide_entry_category
 from p2pmed.medical.record.clinic_laptops import are_kept_apart
 from p2pmed.medical.record.keys.keyring import Category
+from p2pmed.medical.record.outsiders import not_of_the_clinic
 from p2pmed.medical.record.public_reasons import CareReason
 from p2pmed.medical.record.sealed_body import SealBinding
 from p2pmed.medical.supply.medicines import (

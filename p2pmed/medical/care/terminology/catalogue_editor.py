@@ -33,7 +33,7 @@ from p2pmed.medical.catalogue.name_spelling import normalised_name
 from p2pmed.medical.catalogue.results import TEST_KINDS
 from p2pmed.medical.catalogue.rows import RowKind, row_of, system_of
 from p2pmed.medical.countries import country_of
-from p2pmed.medical.record.access.outsiders import refuse_outsider
+from p2pmed.medical.record.outsiders import refuse_outsider
 from p2pmed.medical.record.typed.fields import ICD_10
 from p2pmed.sentences import say
 

@@ -556,7 +556,8 @@ class Vaccines:
 
     async def _dose(self, record: bytes) -> tuple[Child, Dose]:
         """A dose that stands, and whose it is. Raises ``NotFound``."""
-        if entry := self._node.find(record):
+        entry = self._node.find(record)
+        if entry and entry.envelope.subject:
             child = await self._child(entry.envelope.subject)
             for dose in child.doses:
                 if dose.record == record:

@@ -12,6 +12,8 @@ from typing import Final
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.typed_lookups import day_text
 from p2pmed.kinds.reasons import Rejection
+from p2pmed.medical.record.clinic_laptops import are_kept_apart
+from p2pmed.medical.record.outsiders import not_of_the_clinic
 from p2pmed.medical.supply.drugs.answers import KnownLot, PackAtFault
 from p2pmed.medical.supply.drugs.queries import devices_sharing_shelf
 from p2pmed.medical.supply.drugs.rows import (
@@ -53,6 +55,14 @@ def packs_at_fault(desk: Desk, verdict: str, packs: Sequence[Pack]) -> tuple[Pac
                 )
             )
     return tuple(found)
+
+
+def refuse_other_clinics_packs(desk: Desk, packs: Sequence[Pack]) -> None:
+    """Raise ``Denied`` for a pack that another clinic at this place holds: no rule sees that."""
+    state = desk.state()
+    rows = filter(None, (PACK_TABLE.get(state, pack_key(e.gtin, e.serial)) for e in packs))
+    if any(are_kept_apart(state, desk.key, row.holder) for row in rows):
+        raise not_of_the_clinic()
 
 
 def known_lot(desk: Desk, gtin: str, lot: str) -> KnownLot | None:

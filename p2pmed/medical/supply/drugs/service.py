@@ -68,7 +68,10 @@ from p2pmed.medical.supply.drugs.dispense_reversal import PackUndoing
 from p2pmed.medical.supply.drugs.expiry_correction import Redate, packs_of_lot
 from p2pmed.medical.supply.drugs.likeness import recalled_like, units_like
 from p2pmed.medical.supply.drugs.lot_release import Makers
-from p2pmed.medical.supply.drugs.move_refusals import known_lot, packs_at_fault
+from p2pmed.medical.supply.drugs.move_refusals import (
+    known_lot,
+    packs_at_fault,
+)
 from p2pmed.medical.supply.drugs.pack_alerts import Alerts
 from p2pmed.medical.supply.drugs.pack_checks import PackChecks
 from p2pmed.medical.supply.drugs.pack_trace import (

@@ -25,7 +25,7 @@ from p2pmed.identity.credentials import place_covers
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.countries.folders import brand_in
 from p2pmed.medical.parts import delegate
-from p2pmed.medical.record.access.outsiders import refuse_outsider
+from p2pmed.medical.record.outsiders import refuse_outsider
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.medicines import (

@@ -147,18 +147,22 @@ async def test_laptops_from_before_the_update_share_until_one_is_refused(laptops
 @pytest.mark.usefixtures("only_here")
 @waiting_and_namesake
 async def test_it_tries_every_operation_and_the_clinic_loses_nothing(
-    laptops, county, pair, opened_at, tmp_path
+    laptops, county, way, opened_at, tmp_path
 ):
-    clinic, other = pair
+    """The two meet only after the clinic has run `patient facility`, which admits who waits."""
+    clinic = await laptops.open("Mu")
     hospital = await opened_at("Town", "hospital", "shan/town")
     patient = await person(clinic)
-    await laptops.sync(county, hospital, *pair)
+    await laptops.sync(county, hospital, clinic)
+    other = await laptops.open("Mu" if way == "invited" else "Desk", folder="second")
+    pair = clinic, other
     (folder := tmp_path / "files").mkdir()
     meddler = Meddler.about(patient, folder, hospital, other)
     await meddler.furnish(clinic)
     await laptops.sync(county, hospital, *pair)
+    assert clinic_of(other.desk).is_outsider
     before = await meddler.steady_at(clinic)
     done = await meddler.try_everything(other)
     await laptops.sync(county, hospital, *pair)
-    assert await meddler.lost_at(clinic, before) == []
+    assert "\n".join(await meddler.lost_at(clinic, before)) == ""
     assert len(done) > 20

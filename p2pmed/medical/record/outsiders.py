@@ -7,7 +7,7 @@ Stock and reports need no such check, because the laptop keeps its own (``supply
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied
@@ -28,6 +28,9 @@ SETTINGS: Final = frozenset(
 )
 """The transaction types that set something for their author's whole place."""
 CHANGED_ENTRY: Final[Mapping[str, str]] = {
+    "record.retract": "record",
+    "surgery.event": "surgery",
+    "surgery.close": "surgery",
     "prescription.undo": "given",
     "referral.close": "referral",
     "consult.close": "consult",
@@ -38,11 +41,15 @@ CHANGED_ENTRY: Final[Mapping[str, str]] = {
     "waste.settle": "bag",
 }
 """The transaction types that change or end an earlier entry, with the field that names it."""
+_ENDING_FIELD: Final = {"medicine.recall": "lifted", "cold.read": "ended"}
+"""The types that are settings only if this field is set; otherwise they are new facts."""
 
 
-def refuse_outsiders_changes(desk: Desk, drafted: Iterable[tuple[str, Wire]]) -> None:
+def refuse_outsiders_changes(
+    desk: Desk, drafted: Iterable[tuple[str, Wire]], grants_of: Callable[[bytes], object]
+) -> None:
     """Raise ``Denied`` if one of these types and bodies would change another clinic's data here."""
-    changes = (_is_clinics(desk, kind, body) for kind, body in drafted)
+    changes = (_is_clinics(desk, kind, body, grants_of) for kind, body in drafted)
     if any(changes):
         refuse_outsider(desk)
 
@@ -62,9 +69,13 @@ def not_of_the_clinic() -> Denied:
     )
 
 
-def _is_clinics(desk: Desk, kind: str, body: Wire) -> bool:
-    """Whether a transaction changes a setting of the whole place, or another clinic's entry."""
-    if kind in SETTINGS or (kind == "medicine.recall" and getattr(body, "lifted", False)):
+def _is_clinics(desk: Desk, kind: str, body: Wire, grants_of: Callable[[bytes], object]) -> bool:
+    if kind in SETTINGS:
         return True
+    if kind in _ENDING_FIELD:
+        return bool(getattr(body, _ENDING_FIELD[kind]))
     changed = desk.find(getattr(body, CHANGED_ENTRY[kind])) if kind in CHANGED_ENTRY else None
-    return changed is not None and are_kept_apart(desk.state(), desk.key, changed.author)
+    if changed is None or not are_kept_apart(desk.state(), desk.key, changed.author):
+        return False
+    is_record = kind.startswith(("record.", "surgery."))
+    return not (is_record and grants_of(changed.envelope.subject))
