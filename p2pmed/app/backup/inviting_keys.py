@@ -36,7 +36,7 @@ def pack_inviting_keys(home: Path) -> dict[str, str]:
 
 
 def unpack_inviting_keys(home: Path, text: str) -> None:
-    """Give a restored home the files of that row. Raises ``StorageError``."""
+    """Write a backup's root key and invitations into a restored home. Raises ``StorageError``."""
     try:
         found = msgspec.json.decode(text or "{}", type=dict[str, bytes])
     except msgspec.DecodeError as error:

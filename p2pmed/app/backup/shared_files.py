@@ -77,7 +77,10 @@ class SharedFiles:
             new.keep()
 
     def _differs(self, file: bytes, source: Path) -> bool:
-        """Compare this backup's share of the files. A rotten one at home replaces none."""
+        """Whether the backup's copy differs from an intact original.
+
+        Each backup checks only some of the files, so that all are checked in turn.
+        """
         if (int.from_bytes(file[:2]) + self._number) % CHECKED_EVERY:
             return False
         filecmp.clear_cache()
