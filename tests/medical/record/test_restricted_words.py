@@ -197,7 +197,7 @@ async def test_only_a_persons_choice_gives_words_and_a_writers_choice_wins(place
     with pytest.raises(TypeError, match="only after `decide_entry_category`"):
         packets.packed(packets.Item("", "", "Leprosy"), bytes(32), ())
     with pytest.raises(TypeError, match="only after `decide_entry_category`"):
-        clinic.disputes._sealed(patient, chosen.id, "Leprosy")
+        await clinic.disputes._sealed(patient, chosen.id, "Leprosy")
     with pytest.raises(TypeError, match="only after `decide_entry_category`"):
         case_texts.Islands(clinic, "").seal_text(b"Leprosy", kind="a/b", key=None, patient=patient)
     with pytest.raises(TypeError, match="only after `decide_categories`"):

@@ -264,7 +264,7 @@ async def test_who_is_not_the_receiver_returns_nothing(
     assert other.inner.replica.overlay.verdict_of(entry).code == "not_the_party"
     with pytest.raises(Denied):
         await other.referrals.return_result(told.receipt.id, lab(patient, HBA1C))
-    with pytest.raises(NotFound, match="place"):
+    with pytest.raises(NotFound, match="nowhere"):
         await village.referrals.send(patient, "nowhere", reason="E11")
 
 
