@@ -13,12 +13,22 @@ from typing import Final
 from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Member
 from p2pmed.kinds.roles import Role, role_texts
+from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.facilities import KEY_HOLDER_TABLE, facility_keys
 from p2pmed.mesh.colleagues import is_refused, sponsors
 from p2pmed.mesh.membership import MEMBER_TABLE, is_revoked, member, needs_admission_since
+from p2pmed.wire.codec import Wire
 
 _LARGER_FACILITIES: Final = role_texts(Role.HOSPITAL, Role.COUNTY, Role.INSURER)
+
+
+class ShelfKeeper(Wire):
+    """Marks that a laptop has booked goods on the shelf of a place."""
+
+
+SHELF_KEEPERS: Final = Table("stock_keeper", ShelfKeeper, b"kK")
+"""Key: device (32) + the place whose shelf it has booked on."""
 
 
 def is_clinic_laptop(who: Member | None) -> bool:

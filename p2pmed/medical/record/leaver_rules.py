@@ -14,6 +14,7 @@ from p2pmed.identity.sealing import public_key_id
 from p2pmed.kinds.registry import Act, Kind, LeaverRule
 from p2pmed.ledger.state import Layer, Readable, View
 from p2pmed.medical.record.cards import cards_of
+from p2pmed.medical.record.clinic_laptops import SHELF_KEEPERS
 from p2pmed.medical.record.consent import (
     EPOCH_KEY_TABLE,
     EPOCHS,
@@ -130,6 +131,8 @@ _ANEW: Final = replace(_CHANGE, is_agreeable=False)
 _KEYS: Final = replace(
     _CHANGE, meanwhile=_keep_keys, lasting=(EPOCHS.prefix, EPOCH_KEY_TABLE.prefix)
 )
+_BOOKING: Final = replace(_CHANGE, lasting=(SHELF_KEEPERS.prefix,))
+"""Any booking may write that mark, so a waiting one would clash with the laptop's later ones."""
 _CHANGES: Final = """
     record.amend record.retract record.refile dispute.answer patient.link patient.unlink
     card.issue card.revoke card.release card.request certificate.notice
@@ -137,8 +140,8 @@ _CHANGES: Final = """
     teaching.case teaching.end case.open arbitration.open arbitration.submit scheme.show
     emergency.key emergency.second emergency.close emergency.review facility.policy
     prescription.end prescription.void prescription.undo vaccine.withdrawal vaccine.count
-    stock.count stock.undo stock.strike stock.level stock.norms stock.packs stock.shop stock.item
-    stock.settle drug.count drug.destroy drug.redate drug.settle lot.release recall.called
+    stock.undo stock.strike stock.level stock.norms stock.packs stock.shop stock.item
+    drug.count drug.destroy drug.redate drug.settle lot.release recall.called
     cold.decide cold.limits cold.withdraw device.release waste.settle gift.decide gift.allocate
     cashier.cancel claim.withdraw claim.adjudicate scheme.withdraw scheme.agree product.approve
     price.list price.loose price.mistake payments.account
@@ -166,7 +169,8 @@ RULES: Final[Mapping[str, LeaverRule]] = {
     "outbreak.alert": _only_if(lambda body: body.step in ("false", "unknown")),
     "scheme.member": _only_if(attrgetter("leaves")),
     "slot.note": _only_if(lambda body: body.what not in ("arrived", "done", "missed")),
-    "stock.move": _only_if(_takes_goods_away),
+    "stock.move": replace(_only_if(_takes_goods_away), lasting=_BOOKING.lasting),
+    **dict.fromkeys(("stock.count", "stock.settle"), _BOOKING),
 }
 _ANSWERS: Final[Mapping[str, Callable[[Any], bytes]]] = {
     **dict.fromkeys(("referral.accept", "result.return"), attrgetter("referral")),

@@ -19,7 +19,12 @@ from p2pmed.kinds.roles import Role, role_texts
 from p2pmed.kinds.tables import NewestWinsRow, Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.access.clinic import clinic_of
-from p2pmed.medical.record.clinic_laptops import is_clinic_laptop, laptops_with
+from p2pmed.medical.record.clinic_laptops import (
+    SHELF_KEEPERS,
+    ShelfKeeper,
+    is_clinic_laptop,
+    laptops_with,
+)
 from p2pmed.mesh.colleagues import is_refused
 from p2pmed.mesh.membership import APART_SINCE, MEMBER_TABLE, member, needs_admission_since
 from p2pmed.mesh.pharmacies import is_pharmacy_beside_clinic
@@ -49,12 +54,6 @@ class _Answer(NewestWinsRow):
     is_shop: bool
 
 
-class _Keeper(Wire):
-    """The key says it all."""
-
-
-_KEEPERS: Final = Table("stock_keeper", _Keeper, b"kK")
-"""Key: device (32) + the place whose shelf it has booked on."""
 _ANSWERS: Final = Table("stock_shop", _Answer, b"kH")
 """Key: device (32) + id of the entry (32)."""
 
@@ -112,8 +111,8 @@ def note_keeper(act: Act[Any], view: View, places: Iterable[str]) -> None:
     key = act.entry.author, act.member.place.encode()
     if act.edition < APART_SINCE or not is_clinic_laptop(act.member):
         return
-    if act.member.place in places and _KEEPERS.get(view, *key) is None:
-        _KEEPERS.put(view, _Keeper(), *key)
+    if act.member.place in places and SHELF_KEEPERS.get(view, *key) is None:
+        SHELF_KEEPERS.put(view, ShelfKeeper(), *key)
 
 
 def store_of(desk: Desk, device: bytes, hlc: int = _NOW) -> str:
@@ -146,7 +145,7 @@ def _keeps_shelf(state: Readable, place: str, device: bytes) -> bool:
 
     They would vanish from its lists with a new shelf, so it shares that one until it is refused.
     """
-    has_booked = _KEEPERS.get(state, device, place.encode()) is not None
+    has_booked = SHELF_KEEPERS.get(state, device, place.encode()) is not None
     return has_booked and not is_refused(state, device)
 
 
