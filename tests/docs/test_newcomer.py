@@ -325,7 +325,7 @@ def test_a_village_by_commands(newcomer: Newcomer) -> None:
     assert "Tam" in mu.run('p2pmed patient readers "Mei Wang"')
     mu.ask_until('p2pmed patient reads "Mei Wang"', "Tam")
     mu.run('p2pmed patient revoke "Mei Wang" --reader Tam')
-    mu.run('p2pmed refer send "Mei Wang" Tam --reason Cough')
+    mu.run('p2pmed refer send "Mei Wang" Tam --reason Cough --patient-agrees')
     mu.run('p2pmed patient revoke "Mei Wang" --own')
     mu.run('p2pmed patient allow --name "Mei Wang" --birth-date 1985-03-12')
     assert "Cough" in mu.run('p2pmed patient timeline "Mei Wang"')
