@@ -321,14 +321,15 @@ async def test_a_correction_and_a_history_decrypt_once(clinic: Any, monkeypatch:
     """The history is a reading all the same."""
     node, opened = clinic.node, list[bytes]()
     patient = (await node.patients.receive(family="Htun")).patient
-    ask, whole = program(clinic, node.tokens.create("lab", may=("*",)).secret), node.people.whole
+    ask = program(clinic, node.tokens.create("lab", may=("*",)).secret)
+    as_written = node.people.as_written
     await ask("GET", f"/fhir/Patient/{patient.hex()}/_history?_count=0")
 
     async def counted(life: Any) -> Any:
         opened.append(life[-1][0].id)
-        return await whole(life)
+        return await as_written(life)
 
-    monkeypatch.setattr(node.people, "whole", counted)
+    monkeypatch.setattr(node.people, "as_written", counted)
     await ask("GET", f"/fhir/Patient/{patient.hex()}/_history")
     assert len(opened) == 1
     assert (await node.patients.put_right(patient, gender="male")).gender == "male"
