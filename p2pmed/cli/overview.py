@@ -63,7 +63,7 @@ GROUPS: Final = {
     "operate": Group(
         "run, check, back up and update a node",
         "run status doctor unlock lock backup drives restore update peers dial online holds revoke "
-        "replace clock prune metrics",
+        "replace late accept clock prune metrics",
     ),
     "develop": Group(
         "transactions, proofs, simulation and benchmarks",

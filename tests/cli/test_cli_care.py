@@ -132,7 +132,7 @@ def test_who_may_sign_is_issued_and_told(typed: Typed, tmp_path: Path) -> None:
 def test_a_referral_and_a_consultation_as_staff_type_them(typed: Typed, tmp_path: Path) -> None:
     """To a place without devices it is refused with a hint; to one's own place it goes through."""
     patient = typed("patient register --family Wang --given Mei").split()[1]
-    assert "place" in typed(f"refer send {patient} nowhere --reason E11", status=1)
+    assert "nowhere" in typed(f"refer send {patient} nowhere --reason E11", status=1)
     sent = told(typed(f"refer send {patient} county --reason 胸痛 --order 4548-4 --json"))
     assert sent["warnings"] == []
     referral = sent["referral"]

@@ -225,10 +225,7 @@ class Devices:
     def _check_successor(self, old: bytes, new: bytes, *, must_be_known: bool) -> None:
         """Raise unless ``new`` may take the place of ``old``, as far as is known here."""
         state = self._node.state()
-        gone, heir = member(state, old), member(state, new)
-        if gone is None:
-            said = say("the device {0} is not known here", short_id(old))
-            raise NotFound(said, hint="see `p2pmed peers`")
+        gone, heir = self._known_member(old), member(state, new)
         if old == self._node.key:
             raise Invalid.of("successor", "no computer confirms itself: do it at the county")
         if heir is None and len(new) == len(old) and not must_be_known:
@@ -265,6 +262,7 @@ class Devices:
     @act(ADMIN_ROLES, alone=True, example="'Mu clinic'", words=late_work_lines)
     def late(self, device: RevokedDevice) -> LateWork:
         """List a revoked device's entries that arrived too late to count."""
+        self._known_member(device)
         return late_work_of(self._node, device)
 
     @act(ADMIN_ROLES, alone=True, example="'Mu clinic'", does="Sign", confirm="late")
@@ -275,9 +273,18 @@ class Devices:
         work waits for the clinic's administrator. This cannot be undone.
         """
         await self._node.catch_up()
+        self._known_member(device)
         body = acceptance(self._node, device, before)
         self._node.desk.must_know([body])
         return await self._node.submit(body)
+
+    def _known_member(self, device: bytes) -> Member:
+        """Look a device up in the ledger. Raises ``NotFound`` if nothing of it has arrived."""
+        known = member(self._node.state(), device)
+        if known is None:
+            said = say("the device {0} is not known here", short_id(device))
+            raise NotFound(said, hint="see `p2pmed peers`")
+        return known
 
 
 def _name_of(who: Member | None, device: bytes) -> str:
