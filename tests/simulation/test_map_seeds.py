@@ -252,10 +252,12 @@ def violations(story, seed, *patches):
     ("story", "seed"),
     [
         *((story, seed) for story in (Stations, Villages) for seed in range(2)),
+        (Villages, 17),  # a mesh merges on, after another has merged into it
         *(
             pytest.param(story, seed, marks=pytest.mark.lengthy)
             for story in (Stations, Villages)
             for seed in range(2, 30)
+            if (story, seed) != (Villages, 17)
         ),
     ],
 )
@@ -293,7 +295,7 @@ FAULTS = {
     "fields do not merge": (Stations, Patch(edits, "_partial_write", _whole_values)),
     "a write has seen nothing": (Stations, patch_to_skip(edits, "_seen", ())),
     "the writer picks the winner": (Stations, set_to(key_state, "_rank", lambda v: v.writer)),
-    "a merge leaves maps behind": (Villages, patch_to_skip(owners, "admitted_ledgers", {})),
+    "a merge leaves maps behind": (Villages, patch_to_skip(owners, "_goes_on_in", False)),
     "the county misses a merge": (Villages, patch_to_skip(owners, "closed_ledgers", [])),
     "the county misses guests": (Villages, patch_to_skip(rows, "note_guest")),
 }

@@ -1,11 +1,11 @@
 """Say whose shared maps a node writes and reads (``spec/maps.md``, section 3)."""
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from p2pmed.ledger.genesis import FoundingProof
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import LogKey
-from p2pmed.mesh.county import closed_ledgers, continued_in
+from p2pmed.mesh.county import closed_ledgers, continued_in, deciding_ledger
 from p2pmed.mesh.ledger_merge import admitted_ledgers
 from p2pmed.mesh.maps import rows
 from p2pmed.mesh.maps.reader import MapParts
@@ -27,9 +27,21 @@ def mesh_parts(core: Core, state: Readable) -> MapParts:
     related = [
         owner
         for ledger, owner in rows.owners_by_ledger(state)
-        if ledger in ledgers and owner.is_county == own.is_county
+        if owner.is_county == own.is_county and _goes_on_in(core, ledger, ledgers)
     ]
     return MapParts(list(dict.fromkeys([own, *related])))
+
+
+def _goes_on_in(core: Core, ledger: bytes, ledgers: Container[bytes]) -> bool:
+    """Whether a ledger is one of ``ledgers``, or has merged into one, also by way of others.
+
+    A mesh admits only the one that merges with it, and not those that had merged into that one.
+    """
+    if ledger in ledgers:
+        return True
+    if core.home is None or core.chains.founding(ledger) is None:
+        return False
+    return deciding_ledger(core.chains, ledger, core.home.ledger) in ledgers
 
 
 def village_parts(core: Core, state: Readable, place: str) -> MapParts:
