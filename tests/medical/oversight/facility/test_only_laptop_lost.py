@@ -26,6 +26,8 @@ async def test_the_spare_has_the_patients_and_gets_a_hospitals_answers(tmp_path,
         async with join(tmp_path / "east", village) as east:
             words = east.recovery_words
             patient, _ = await east.patients.register(family="Devi")
+            await east.medicines.adopt()
+            await east.stockbook.receive("Amoxicillin 500 mg capsule", "100", lot="L1")
             await east.sync.anchored()
         if is_revoked_first:
             await county.devices.revoke(east.key)
@@ -41,6 +43,7 @@ async def test_the_spare_has_the_patients_and_gets_a_hospitals_answers(tmp_path,
                 assert [each.patient for each in found.patients] == [patient]
 
                 await spare.sync.received()
+                assert [each.lot for each in spare.stockbook.show().lying] == ["L1"]
                 sent = await spare.referrals.send(patient, f"{HOSPITAL}/main", reason="Fever")
                 await hospital.desk.until(lambda: hospital.find(sent.receipt.id))
                 await hospital.catch_up()
