@@ -319,9 +319,10 @@ def _check_accept(act: Act[LogAccept], view: View) -> Checked:
     title="acceptance of a lost computer's late entries",
 )
 def _accept(act: Act[LogAccept], view: View) -> None:
-    """A later one extends an earlier one. Refused `issuer_not_above` unless its author may revoke
-    the device and is another one, `reference_mismatch` unless the device is revoked and no more
-    than a clinic, pharmacy, practitioner or device, and `malformed` if a range runs backwards.
+    """A later one extends an earlier one. Refused `issuer_not_above` unless its author is
+    another device that may revoke this one. Refused `reference_mismatch` if the device is not
+    revoked, or has a role other than clinic, pharmacy, practitioner and device. Refused `malformed`
+    if a range ends before it starts.
     """
     device = act.body.device
     for each in act.body.logs:

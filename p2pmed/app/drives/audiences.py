@@ -26,7 +26,7 @@ class _Share:
         self.files = frozenset(files)
 
 
-class Audiences:
+class DriveAudiences:
     """The addressees of one bundle. Its methods give a frame's audience, or ``None`` for clear."""
 
     def __init__(self, reading_all: Iterable[bytes] = ()) -> None:

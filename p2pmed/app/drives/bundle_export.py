@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.app.drives.audiences import Audiences
+from p2pmed.app.drives.audiences import DriveAudiences
 from p2pmed.app.drives.contents import NOTHING, Known
 from p2pmed.app.drives.copies import copies_behind
 from p2pmed.app.drives.holdings import Spans, is_ledger
@@ -60,7 +60,7 @@ class _Plan(MutableStruct):
     """Ledger, height known there, height here."""
     left_out: int = 0
     """Entries of which only the id is here."""
-    audiences: Audiences = field(default_factory=Audiences)
+    audiences: DriveAudiences = field(default_factory=DriveAudiences)
 
     @property
     def counts(self) -> Counts:
@@ -108,7 +108,7 @@ async def export_bundle(
     size_max: float = math.inf,
     snapshot: bool = False,
     first_only: Container[LogKey] = (),
-    audiences: Audiences | None = None,
+    audiences: DriveAudiences | None = None,
     refuses_older: bool = False,
     seal: Callable[[bytes], bytes] = bytes,
     tail: Callable[[], bytes] = bytes,

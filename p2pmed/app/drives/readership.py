@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.app.drives.addressees import Addressees, is_outdated, network_key
-from p2pmed.app.drives.audiences import Audiences
+from p2pmed.app.drives.audiences import DriveAudiences
 from p2pmed.app.drives.carried_files import DueFiles, shared_files
 from p2pmed.app.drives.difference import Want
 from p2pmed.app.drives.encrypted_files import encrypt_for
@@ -35,10 +35,10 @@ class Readership:
             places = (each.place for each in visitors if each.device == county)
             self._outdated[county] = next(places, node.desk.describe(county).place or "")
 
-    async def audiences(self, wants: Sequence[Want], due: DueFiles) -> Audiences:
+    async def audiences(self, wants: Sequence[Want], due: DueFiles) -> DriveAudiences:
         """Who can open which frame. ``wants`` has each reader's, and then the county's."""
         node, every_file = self._node, (*due.shared, *due.others)
-        found = Audiences((*self.addressees.own(), *self._county))
+        found = DriveAudiences((*self.addressees.own(), *self._county))
         found.public.update(node.inner.core.watches)
         for reader, want in zip(self._readers, wants, strict=False):
             is_whole = gets_everything(node, reader)

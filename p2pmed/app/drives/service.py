@@ -9,7 +9,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.app.admin.answer_types import BundleImported, BundleWritten, Holdings
 from p2pmed.app.drives import formatters
 from p2pmed.app.drives.addressees import Addressees, is_outdated, network_key, own_seeds
-from p2pmed.app.drives.audiences import Audiences
+from p2pmed.app.drives.audiences import DriveAudiences
 from p2pmed.app.drives.bundle_export import export_bundle, missing_files
 from p2pmed.app.drives.bundle_import import import_bundle
 from p2pmed.app.drives.contents import NOTHING, Known, describe_known, read_known
@@ -93,13 +93,13 @@ class Bundles:
         )
         return BundleWritten(written, opened_by=opened_by)
 
-    def _audiences(self, to: str, known: Known) -> tuple[str, Audiences | None]:
+    def _audiences(self, to: str, known: Known) -> tuple[str, DriveAudiences | None]:
         """Who can open an export: in a word, and as keys unless it stays clear."""
         node = self._node
         if not to:
             if known.is_outdated:
                 return "anybody", None
-            return "network", Audiences([network_key(node)])
+            return "network", DriveAudiences([network_key(node)])
         addressees = Addressees(node)
         if not (devices := addressees.at(to)):
             raise NotFound(
@@ -109,7 +109,7 @@ class Bundles:
             )
         if all(is_outdated(node, each) for each in devices):
             return "anybody", None
-        return "addressee", Audiences((*addressees.own(), *devices))
+        return "addressee", DriveAudiences((*addressees.own(), *devices))
 
     @act(
         ADMIN_ROLES,

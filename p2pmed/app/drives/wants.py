@@ -71,7 +71,7 @@ def is_any_county(node: OperatorPort) -> bool:
 
 
 def gets_everything(node: OperatorPort, reader: Visitor) -> bool:
-    """Whether a reader holds everything, or the writer's own place."""
+    """Whether a drive's reader gets all entries: it stores every place's data, or the writer's."""
     return not reader.note.place or place_covers(reader.note.place, node.inner.core.scope.own_place)
 
 

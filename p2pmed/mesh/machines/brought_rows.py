@@ -64,7 +64,7 @@ def row_digest(stored: bytes) -> bytes:
 
 
 def is_covered(state: Readable, prefix: bytes, entry: Entry) -> bool:
-    """Whether the effect of this group of calls is already in rows that were brought."""
+    """Whether these calls must be skipped, because a recovery has copied their results already."""
     end = state.get(prefix + _COVERED + entry.log_key.to_bytes())
     return end is not None and entry.seq < int.from_bytes(end)
 

@@ -131,7 +131,7 @@ class MeshStatus(AttributeDict):
     time_ms: int
     """The time of the ledger's last block."""
     halted: str
-    """Why this node executes no more blocks; empty if it does."""
+    """Why this node has stopped executing blocks; empty while it runs normally."""
     muted: bool
     """Whether this node was restored, and does not vote yet."""
     abstains: int

@@ -288,7 +288,7 @@ class _Piece:
         return tuple(self._logs), tuple(self._keys), tuple(self._rows)
 
     def fill(self, items: Iterable[tuple[bytes, bytes]]) -> list[bytes]:
-        """Add saved items until the transaction is full; return the keys of those handled."""
+        """Fill this transaction with the abandoned ledger's data; return the keys that are done."""
         saved, taken, size, count = self._saved, list[bytes](), 0, 0
         complete = brought_rows.complete_height(self._state, self._prefix, saved.ledger)
         for key, value in items:

@@ -99,7 +99,7 @@ class MeshPolicy(Value, kw_only=True):
     """Hear nothing of other villages, and of anchors only the own ones. Without ``hold`` the place
     is the credential's, and only a clinic or pharmacy does so."""
     villages_max: int = VILLAGES_MAX
-    """How many ledgers of others a node keeps; a county anchors no more than these."""
+    """The most ledgers of other meshes that a node keeps, and so that a county anchors."""
 
 
 class Neighbour(Value, kw_only=True):

@@ -130,7 +130,7 @@ class InboxItem(Redacted, kw_only=True):
 
     @property
     def findings(self) -> tuple[tuple[str, str], ...]:
-        """The ``details`` that a page shows unfolded: those that say more than the item's line."""
+        """The details that a page shows without a click, because the item's summary lacks them."""
         if self.was_sent:  # several stand above the referral's question
             return ()
         if self.change is Change.WITHDRAWN:  # its own status, such as "final", no longer holds

@@ -97,7 +97,7 @@ def record_terms(members: Mapping[str, Any]) -> set[str]:
 
 
 def asked_terms(declared: RecordType[Any], where: Mapping[str, object]) -> Iterator[str]:
-    """Yield the search terms that a record needs to match ``where``; the type's term is last."""
+    """Yield an index term for each field in ``where``, and then one for the record's type."""
     for name, value in where.items():
         field = declared.fields.get(name)
         if field is None:

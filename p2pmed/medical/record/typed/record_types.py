@@ -223,9 +223,9 @@ def declaration_of[T](cls: type[T]) -> RecordType[T] | None:
 
 
 def is_own_value(value: object) -> bool:
-    """Whether a value should be saved as an application's record type, declared or not.
+    """Whether a value is an application's own record, and not a FHIR resource.
 
-    That excludes an undeclared object that makes its own FHIR, which a program may pass too.
+    An undeclared dataclass counts too, unless it converts itself with ``to_fhir``.
     """
     is_plain = dataclasses.is_dataclass(value) and not hasattr(value, "to_fhir")
     return is_plain or declaration_of(type(value)) is not None
