@@ -431,3 +431,14 @@ async def test_no_marker_is_on_a_disk_drive_or_log_and_an_erasure_leaves_none(tm
         for node in nodes:
             assert not (await node.charts.find_newest(Marked)).patients
         assert await in_the_clear() == set()
+
+
+@pytest.mark.parametrize("title", [" ", "HIV risk"])
+def test_a_blank_title_or_a_restricted_one_without_its_category_is_refused(title):
+    @dataclass
+    class Rating:
+        level: str
+
+    with pytest.raises(Invalid) as raised:
+        record_type("anc.rating", title=title, category=Category.GENERAL)(Rating)
+    assert raised.value.field == "title"
